@@ -7,7 +7,7 @@ import time
 from contextlib import closing
 
 from synapse_git.changes.plumbing import index, index_lock
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout
 from synapse_git.repo.git_objects import GitObjects
 

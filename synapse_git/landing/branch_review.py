@@ -14,7 +14,7 @@ from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.whereabouts import LastPlace
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Work, by
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
 from synapse_git.landing import selection
 from synapse_git.landing.model import branches

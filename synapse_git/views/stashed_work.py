@@ -11,7 +11,7 @@ from itertools import takewhile
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines.line_matching import is_significant
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import turn_ends, turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store, Stored

@@ -7,8 +7,8 @@ from contextlib import closing, contextmanager
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.request import Request
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.recorder import Recorder
-from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import moved_repository, turns
 from synapse_git.repo.git_objects import GitObjects
 from tests.box import called

@@ -10,7 +10,7 @@ import pytest
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo.git_objects import GitObjects
 from tests.changes.recorded import Recorded, numbered
 from tests.waiting import until
@@ -24,7 +24,7 @@ from synapse_git.history.storage import moved_repository
 from synapse_git.history.storage import replacing
 from synapse_git.repo.git_objects import GitObjects
 from synapse_git.history.recording.recorder import Cause, Recorder
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 if sys.argv[1] == "alone":
     watchdog.if_killed = lambda *_: contextlib.nullcontext()

@@ -10,9 +10,9 @@ from pathlib import Path
 
 from synapse_git.base import processes
 from synapse_git.history.lines.writers import Cause, Writer
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.recorder import Recorder
-from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.recovery import losses
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import FileSet, Store

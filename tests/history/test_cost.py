@@ -7,8 +7,9 @@ from contextlib import closing
 import pytest
 
 from synapse_git.history.attribution.file_writers import EDIT, Call
-from synapse_git.history.recording import handover, reading
+from synapse_git.history.recording import handover
 from synapse_git.history.recording.calls import Calls
+from synapse_git.history.recording.checkout import reading
 from synapse_git.history.recovery import losses
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.storage import makers, turns, upkeep

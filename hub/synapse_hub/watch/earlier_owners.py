@@ -15,7 +15,7 @@ from typing import Any
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
-from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.checkout.reading import Reading
 
 # Before the id of a session that had ended, in the place of a name.
 _ENDED = "\n"

@@ -18,7 +18,7 @@ from inotify_simple import Event, INotify, flags
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import refs
 from synapse_hub.watch.root_inode import inode
 

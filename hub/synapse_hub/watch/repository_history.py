@@ -14,9 +14,9 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import revealed_files
 from synapse_git.history.recording.calls import Calls
-from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.checkout.reading import Reading
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.recorder import Cause, Recorder
-from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.recovery import dropped_stashes, losses
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.store import Store

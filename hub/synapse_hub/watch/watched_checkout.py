@@ -13,7 +13,7 @@ from synapse_git.base import files, shared_mounts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.recorder import Cause, Change, Recorder
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.store import FileSet

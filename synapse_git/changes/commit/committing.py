@@ -24,8 +24,8 @@ from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.work.worktree_files import file_at
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import PERSON, Chosen
-from synapse_git.history.recording.reading import has_content
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import git, refs
 from synapse_git.repo.git_objects import TreeEntry
 

@@ -8,7 +8,7 @@ from synapse_git.changes.dividing.cuts import Paths, Tie
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
-from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.languages import parsers
 
 

@@ -8,7 +8,7 @@ from synapse_git.changes.dividing.cuts import Cut
 from synapse_git.changes.plumbing import file_merge
 from synapse_git.changes.work import json_commas
 from synapse_git.history.lines import line_matching
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
 def agrees(tree: WorkingTree, cut: Cut) -> bool | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from synapse_git.changes.plumbing.scratch import scratch_directory
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import git
 
 # Up to this, the exit status is the number of conflicts.

@@ -14,7 +14,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import file_merge, index_lock, scratch
 from synapse_git.changes.plumbing.scratch import process_token, scratch_directory
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.git_objects import TreeEntry

@@ -9,7 +9,7 @@ from functools import cache
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 _PREFIX = "synapse-git-"
 

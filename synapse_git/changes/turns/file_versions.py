@@ -15,7 +15,7 @@ from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import Hunk
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
-from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage.records import Copy, Entry, Move, Place
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import refs

@@ -22,7 +22,7 @@ from synapse_git.changes.work.checkout_work import Blob, is_called
 from synapse_git.changes.work.patches import FileStat, Sides
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import PERSON, Writer
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import thinning, turns
 from synapse_git.history.storage.records import STASH_DROP, Entry
 from synapse_git.history.storage.store import Store, Stored

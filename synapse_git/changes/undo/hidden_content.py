@@ -7,7 +7,7 @@ from collections.abc import Collection
 from synapse_git.base.files import open_file
 from synapse_git.changes.plumbing import filters, index
 from synapse_git.changes.work import worktree_files
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
 def among(tree: WorkingTree, paths: Collection[str]) -> set[str]:

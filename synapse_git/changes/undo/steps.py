@@ -11,7 +11,7 @@ from synapse_git.changes.undo.request import Left
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording.working_tree import git_mode
+from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Copy, Entry, FileState, Place
 

@@ -24,9 +24,9 @@ from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, nam
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
-from synapse_git.history.recording.reading import Reading, has_content
+from synapse_git.history.recording.checkout.reading import Reading, has_content
+from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.recorder import CauseOf, Recorder
-from synapse_git.history.recording.working_tree import git_mode
 from synapse_git.history.recovery import backups
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.file_owners import Ownership

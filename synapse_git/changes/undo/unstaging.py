@@ -15,7 +15,7 @@ from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer, Writers
-from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.recovery import backups
 from synapse_git.repo import uncommitted
 from synapse_git.repo.git_objects import TreeEntry

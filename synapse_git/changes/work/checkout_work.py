@@ -19,7 +19,7 @@ from synapse_git.changes.work import json_commas, renames, separation
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers, sessions_of
-from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership, Run
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store

@@ -19,7 +19,7 @@ from synapse_git.base import files, hub_process
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.versioned_files import Format, NewerFormat
 from synapse_git.history.lines.line_matching import is_significant
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK, GitObjects, TreeEntry

@@ -17,7 +17,7 @@ from synapse_git.changes.plumbing.pack import Pack
 from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.history.lines.writers import Chosen
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 

@@ -7,7 +7,7 @@ from synapse_git.changes.work import worktree_files
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 

@@ -11,7 +11,7 @@ from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import FileWork, Origin, Work, by, names_of
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Chosen
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout
 from synapse_git.repo.git_objects import GitObjects

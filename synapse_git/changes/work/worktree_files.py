@@ -14,7 +14,7 @@ from synapse_git.changes.plumbing import index, line_ends
 from synapse_git.changes.plumbing.index import file_at
 from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.changes.work.checkout_work import EXECUTABLE, Blob
-from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.replacing import NewFile, Replacer, Snapshot
 from synapse_git.repo import git

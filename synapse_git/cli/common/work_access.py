@@ -20,7 +20,7 @@ from synapse_git.cli.common.command import Command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history.lines.writers import YOU
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import location, moved_repository, turns
 from synapse_git.history.storage.sandbox_check import check_not_hidden
 from synapse_git.history.storage.store import HistoryError, Store

@@ -21,8 +21,8 @@ from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry,
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines.writers import Cause, Share, Writer
 from synapse_git.history.recording import pending_recoveries, relabel
+from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.destruction import is_destructive
-from synapse_git.history.recording.reading import Reading
 from synapse_git.history.storage.store import Store
 
 _KIND = "call"

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.reading import Reading
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.file_owners import content_of
 

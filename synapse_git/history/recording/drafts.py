@@ -13,11 +13,11 @@ from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Cause, Writer
-from synapse_git.history.recording import lfs_edits
-from synapse_git.history.recording.reading import Reader, Reading
+from synapse_git.history.recording.checkout import lfs_edits
+from synapse_git.history.recording.checkout.reading import Reader, Reading
+from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.renamed_files import Renames
 from synapse_git.history.recording.renamed_names import RenamedNames
-from synapse_git.history.recording.working_tree import git_mode
 from synapse_git.history.storage import file_owners, selection
 from synapse_git.history.storage.blobs import Blobs, blob_id
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned, Step, content_of

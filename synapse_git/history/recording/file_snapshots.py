@@ -7,9 +7,9 @@ import time
 from msgspec.structs import replace
 
 from synapse_git.base.files import open_file
+from synapse_git.history.recording.checkout.reading import SAMPLE_EVERY_S, Reading
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.reading import SAMPLE_EVERY_S, Reading
-from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import file_owners
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Copy, FileState

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 
 from synapse_git.base.files import open_file
 from synapse_git.history.lines.line_owners import FRESH, Undone
-from synapse_git.history.recording import fingerprints
+from synapse_git.history.recording.checkout import fingerprints
+from synapse_git.history.recording.checkout.reading import Reading
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.reading import Reading
-from synapse_git.history.recording.working_tree import WorkingTree
 from synapse_git.history.storage import file_owners
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.file_owners import Owned

@@ -15,11 +15,11 @@ from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import is_significant, with_ends
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.checkout.head_path import HeadPath
+from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.history.recording.checkout.stashes import Stashes
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.head_path import HeadPath
-from synapse_git.history.recording.reading import has_content
 from synapse_git.history.recording.rewinds import REWIND
-from synapse_git.history.recording.stashes import Stashes
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.records import Copy, Entry, Move
 from synapse_git.repo.git_objects import GitObjects

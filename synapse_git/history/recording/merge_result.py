@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from synapse_git.base import files
 from synapse_git.history.lines.writers import Cause
-from synapse_git.history.recording.reading import Reading, has_content
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.reading import Reading, has_content
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import refs
 
 _STOPPED = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "REBASE_HEAD")

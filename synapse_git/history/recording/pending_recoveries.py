@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
-from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.versions import Version

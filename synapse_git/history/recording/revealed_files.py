@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.history.lines.writers import PERSON, Writer
-from synapse_git.history.recording.reading import Reading
+from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.repo.git_objects import GITLINK
 

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
-from synapse_git.history.recording.reading import Reading, has_content
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.reading import Reading, has_content
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from synapse_git.history.lines.writers import Cause, Share, Writer, names
+from synapse_git.history.recording.checkout.reading import Reader, Reading, has_content
+from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.reading import Reader, Reading, has_content
-from synapse_git.history.recording.working_tree import git_mode
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.file_owners import content_of
 from synapse_git.history.storage.records import Stamp

@@ -14,8 +14,8 @@ from typing import NamedTuple
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Undone
-from synapse_git.history.recording.stashes import MAX_STASHES, Commit, read_commit
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Commit, read_commit
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.file_owners import content_of
 from synapse_git.repo import git, uncommitted
 from synapse_git.repo.git_objects import GITLINK, TreeEntry

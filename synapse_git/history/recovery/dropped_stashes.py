@@ -11,9 +11,9 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
+from synapse_git.history.recording.checkout.stashes import Commit, read_commit
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.recorder import Recorder
-from synapse_git.history.recording.stashes import Commit, read_commit
 from synapse_git.history.recording.survival import Survival, divide, fingerprints
 from synapse_git.history.storage import file_owners, makers
 from synapse_git.history.storage.file_owners import Content, content_of

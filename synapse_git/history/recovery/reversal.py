@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.recovery import env_files, lost_lines
 from synapse_git.history.recovery.later_names import LaterNames
 from synapse_git.history.storage import replacing, selection

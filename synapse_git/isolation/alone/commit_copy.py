@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.private_copy import Content, PrivateCopy
 from synapse_git.isolation.environment import ignored_files

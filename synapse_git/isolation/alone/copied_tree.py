@@ -15,7 +15,7 @@ import msgspec
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.alone import own_changes, own_repository
 from synapse_git.isolation.alone.own_changes import Change
 from synapse_git.isolation.environment.ignored_files import is_within

@@ -10,7 +10,7 @@ import re
 from contextlib import suppress
 
 from synapse_git.changes.plumbing import index
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.files import mirror
 from synapse_git.repo import git, git_config, refs
 from synapse_git.repo.settings import SETUP_EXCLUDE

@@ -18,7 +18,7 @@ from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.lines.writers import Chosen
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.alone import own_changes, places
 from synapse_git.isolation.alone.copied_tree import CopiedTree
 from synapse_git.isolation.alone.own_changes import Change

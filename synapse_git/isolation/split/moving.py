@@ -24,8 +24,8 @@ from synapse_git.changes.work import worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, names_of
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
+from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.recorder import CauseOf, Recorder
-from synapse_git.history.recording.working_tree import git_mode
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import Replacer, Snapshot

@@ -4,7 +4,7 @@ import random
 
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import REGULAR, Blob
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo.git_objects import GitObjects
 
 # Some are the beginning or the end of others.

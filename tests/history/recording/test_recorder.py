@@ -244,7 +244,7 @@ def test_a_file_that_comes_back_settles_no_loss_of_the_same_line_in_another(here
 def test_more_files_than_one_pass_copies_come_back_with_their_owners(here, monkeypatch):
     here.by("ana", "for n in 1 2 3 4; do echo work $n >new-$n; done")
     here.by("ben", "git stash -qu")
-    monkeypatch.setattr("synapse_git.history.recording.reading._MAX_NEW_FILES", 2)
+    monkeypatch.setattr("synapse_git.history.recording.checkout.reading._MAX_NEW_FILES", 2)
     here.by("ben", "git stash pop -q")
     assert [here.owners(f"new-{n}") for n in (1, 2, 3, 4)] == [["ana"]] * 4
     assert here.lost() == []

@@ -12,7 +12,7 @@ import pytest
 from synapse_git.base import shared_mounts
 from synapse_git.history.attribution.file_writers import Call
 from synapse_git.history.lines.writers import PERSON, names
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import upkeep
 from synapse_git.repo import checkout
 from synapse_hub.watch import file_events, marker_events, watched_checkout

@@ -11,7 +11,7 @@ from synapse_git.base import processes
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import names
-from synapse_git.history.recording import reading
+from synapse_git.history.recording.checkout import reading
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.repo import checkout
 from synapse_hub.watch.earlier_owners import EarlierOwners

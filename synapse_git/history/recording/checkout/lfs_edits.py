@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history.recording.reading import Reader, Reading
+from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.repo import lfs
 

@@ -6,7 +6,7 @@ import re
 import time
 from typing import NamedTuple
 
-from synapse_git.history.recording.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 MAX_STASHES = 20

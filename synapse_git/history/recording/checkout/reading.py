@@ -13,8 +13,8 @@ from typing import Literal
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
 from synapse_git.base.files import open_file
-from synapse_git.history.recording import fingerprints
-from synapse_git.history.recording.working_tree import WorkingTree, git_mode
+from synapse_git.history.recording.checkout import fingerprints
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState, Stamp

@@ -1,0 +1,1 @@
+"""Read a checkout: its files, its stash and the moves of its HEAD."""
