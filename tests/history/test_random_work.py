@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from synapse_git.history.lines import new_head
-from synapse_git.history.recording import returned_lines, survival
+from synapse_git.history.recording.losses import returned_lines, survival
 from tests.faults.scale import long_only, times
 from tests.history.drivers import InProcess, RealHub
 from tests.history.random_work import Work

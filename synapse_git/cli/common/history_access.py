@@ -13,7 +13,7 @@ from synapse_git.base.read_access import ReadAccess
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.history import opening
-from synapse_git.history.recording import pending_recoveries
+from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recovery.readable_archive import ReadableArchive
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.storage import location

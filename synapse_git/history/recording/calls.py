@@ -20,9 +20,10 @@ from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines.writers import Cause, Share, Writer
-from synapse_git.history.recording import pending_recoveries, relabel
+from synapse_git.history.recording import relabel
 from synapse_git.history.recording.checkout.reading import Reading
-from synapse_git.history.recording.destruction import is_destructive
+from synapse_git.history.recording.losses import pending_recoveries
+from synapse_git.history.recording.losses.destruction import is_destructive
 from synapse_git.history.storage.store import Store
 
 _KIND = "call"

@@ -17,8 +17,8 @@ from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import git_moves
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.other_files import CARRIED_WITHIN_S
-from synapse_git.history.recording.survival import divide
+from synapse_git.history.recording.losses.other_files import CARRIED_WITHIN_S
+from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import file_owners, turns
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Entry, FileState

@@ -12,9 +12,9 @@ from synapse_git.history.lines.line_matching import is_significant, unwrapped
 from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.other_files import OtherFiles
-from synapse_git.history.recording.rewinds import REWIND
-from synapse_git.history.recording.survival import Survival
+from synapse_git.history.recording.losses.other_files import OtherFiles
+from synapse_git.history.recording.losses.rewinds import REWIND
+from synapse_git.history.recording.losses.survival import Survival
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.records import Copy, Entry, FileState
 from synapse_git.history.storage.store import Store

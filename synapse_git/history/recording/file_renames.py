@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.survival import divide
+from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage.file_owners import EXISTS
 
 # A file that was renamed and edited at once is compared with this many new ones.

@@ -19,7 +19,7 @@ from synapse_git.history.recording.checkout.head_path import HeadPath
 from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.recording.checkout.stashes import Stashes
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.rewinds import REWIND
+from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.records import Copy, Entry, Move
 from synapse_git.repo.git_objects import GitObjects

@@ -22,13 +22,14 @@ from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
-from synapse_git.history.recording import committed_lines, returned_lines
+from synapse_git.history.recording import committed_lines
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.checkout.head_path import HeadPath
 from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Commit, Stash, Stashes
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.losses import returned_lines
 from synapse_git.history.storage import file_owners, makers, turns
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned
 from synapse_git.history.storage.records import FileState

@@ -13,8 +13,8 @@ from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from synapse_git.history.recording.checkout.stashes import Commit, read_commit
 from synapse_git.history.recording.drafts import recorded_content
+from synapse_git.history.recording.losses.survival import Survival, divide, fingerprints
 from synapse_git.history.recording.recorder import Recorder
-from synapse_git.history.recording.survival import Survival, divide, fingerprints
 from synapse_git.history.storage import file_owners, makers
 from synapse_git.history.storage.file_owners import Content, content_of
 from synapse_git.history.storage.records import STASH_DROP, Copy, Entry

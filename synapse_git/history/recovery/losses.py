@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines.writers import Cause, Writer, names
-from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.losses.other_files import OtherFiles
+from synapse_git.history.recording.losses.survival import Survival
 from synapse_git.history.recording.recorder import Recorder
-from synapse_git.history.recording.survival import Survival
 from synapse_git.history.storage import versions
 from synapse_git.history.storage.records import STASH_DROP, Copy
 from synapse_git.history.storage.store import Store, Stored

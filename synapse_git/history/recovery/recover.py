@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recording import pending_recoveries
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recovery import beside, databases
 from synapse_git.history.recovery.reversal import Reversals

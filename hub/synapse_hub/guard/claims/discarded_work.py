@@ -7,8 +7,8 @@ from collections.abc import Sequence
 
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.history.lines.writers import names
+from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.recorder import Change, Recorder
-from synapse_git.history.recording.rewinds import REWIND
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree

@@ -14,7 +14,7 @@ from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.recording import carried_lines
-from synapse_git.history.recording.rewinds import REWIND
+from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recovery import automatic, losses
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage import versions

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from synapse_git.agents import agent_tasks
 from synapse_git.base import repo_paths
-from synapse_git.history.recording.rewinds import REWIND
+from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage.records import STASH_DROP
 from synapse_git.history.storage.store import Stored

@@ -10,7 +10,7 @@ from itertools import takewhile
 
 from synapse_git.base import repo_paths
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.records import FileState
 from synapse_git.repo import git, refs, uncommitted

@@ -21,8 +21,8 @@ from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording import copy_then_cut
-from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.losses import copy_then_cut
+from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.renamed_names import Versions
 from synapse_git.history.sharing import Shared
 from synapse_git.repo import git

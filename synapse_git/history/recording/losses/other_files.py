@@ -14,7 +14,7 @@ from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line, Undone
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.survival import divide
+from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage.records import Copy, FileState
 from synapse_git.history.storage.store import FileSet, Store
 

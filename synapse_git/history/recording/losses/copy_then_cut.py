@@ -15,7 +15,7 @@ from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.recording.other_files import OtherFiles
+from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.storage.file_owners import Owned, Ownership
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import Store

@@ -17,11 +17,11 @@ from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY
-from synapse_git.history.recording import pending_recoveries
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.recording.drafts import Draft, recorded_content
-from synapse_git.history.recording.rewinds import REWIND
-from synapse_git.history.recording.survival import divide
+from synapse_git.history.recording.losses import pending_recoveries
+from synapse_git.history.recording.losses.rewinds import REWIND
+from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import file_owners
 from synapse_git.history.storage.records import UNDO_CALL, Copy
 from synapse_git.history.storage.store import Status, Store, Stored
