@@ -20,22 +20,23 @@ from msgspec.structs import replace
 from synapse_git.base import texts
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Cause
-from synapse_git.history.recording import committed_touch_ups, entries, file_renames, shares
+from synapse_git.history.recording import entries, file_renames, shares
+from synapse_git.history.recording.by_git import committed_touch_ups
+from synapse_git.history.recording.by_git.git_moves import GitMoves
+from synapse_git.history.recording.by_git.merge_result import MergeResult
+from synapse_git.history.recording.by_git.restored_by_git import GitReturns
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.recording.checkout.stashes import Stashes
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft, draft, recorded_content
 from synapse_git.history.recording.entries import Change, Entries
 from synapse_git.history.recording.file_snapshots import Copier
-from synapse_git.history.recording.git_moves import GitMoves
 from synapse_git.history.recording.losses import fingerprint_losses, returned_lines, rewinds
 from synapse_git.history.recording.losses.copy_then_cut import CopiedLines
 from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.losses.survival import Survival
-from synapse_git.history.recording.merge_result import MergeResult
 from synapse_git.history.recording.renamed_files import Renames
 from synapse_git.history.recording.renamed_names import RenamedNames, Versions
-from synapse_git.history.recording.restored_by_git import GitReturns
 from synapse_git.history.storage.database import HistoryError
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import FileState

@@ -13,7 +13,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.attribution.file_writers import EDIT
-from synapse_git.history.recording import carried_lines
+from synapse_git.history.recording.by_git import carried_lines
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recovery import automatic, losses
 from synapse_git.history.recovery.losses import Loss

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import assert_never
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.history.recording import committed_lines
+from synapse_git.history.recording.by_git import committed_lines
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution.file_writers import EDIT, Call
-from synapse_git.history.recording import carried_lines
+from synapse_git.history.recording.by_git import carried_lines
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings

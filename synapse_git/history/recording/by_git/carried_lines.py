@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording import git_moves
+from synapse_git.history.recording.by_git import git_moves
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.losses.other_files import CARRIED_WITHIN_S
 from synapse_git.history.recording.losses.survival import divide

@@ -22,7 +22,7 @@ from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
-from synapse_git.history.recording import committed_lines
+from synapse_git.history.recording.by_git import committed_lines
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.checkout.head_path import HeadPath
 from synapse_git.history.recording.checkout.reading import has_content
