@@ -16,8 +16,8 @@ from synapse_git.history.lines.writers import NOBODY, PERSON, Cause, Writer
 from synapse_git.history.recording.checkout import lfs_edits
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.recording.checkout.working_tree import git_mode
-from synapse_git.history.recording.renamed_files import Renames
-from synapse_git.history.recording.renamed_names import RenamedNames
+from synapse_git.history.recording.deleted_originals import Renames
+from synapse_git.history.recording.name_swaps import RenamedNames
 from synapse_git.history.storage import file_owners, selection
 from synapse_git.history.storage.blobs import Blobs, blob_id
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned, Step, content_of

@@ -1,6 +1,6 @@
 """Bring the history of one checkout up to date: find what changed, and store it.
 
-A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `file_renames`, `returned_lines`,
+A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `moved_files`, `returned_lines`,
 `restored_by_git`, `copy_then_cut`, `file_snapshots`, `entries` and `git_moves`, in that order.
 
 A command records by itself while no hub does, so two processes may read the same change. The first one stores it. The
@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from synapse_git.base import texts
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Cause
-from synapse_git.history.recording import entries, file_renames, shares
+from synapse_git.history.recording import entries, moved_files, shares
 from synapse_git.history.recording.by_git import committed_touch_ups
 from synapse_git.history.recording.by_git.git_moves import GitMoves
 from synapse_git.history.recording.by_git.merge_result import MergeResult
@@ -28,6 +28,7 @@ from synapse_git.history.recording.by_git.restored_by_git import GitReturns
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.recording.checkout.stashes import Stashes
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.recording.deleted_originals import Renames
 from synapse_git.history.recording.drafts import Draft, draft, recorded_content
 from synapse_git.history.recording.entries import Change, Entries
 from synapse_git.history.recording.file_snapshots import Copier
@@ -35,8 +36,7 @@ from synapse_git.history.recording.losses import fingerprint_losses, returned_li
 from synapse_git.history.recording.losses.copy_then_cut import CopiedLines
 from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.losses.survival import Survival
-from synapse_git.history.recording.renamed_files import Renames
-from synapse_git.history.recording.renamed_names import RenamedNames, Versions
+from synapse_git.history.recording.name_swaps import RenamedNames, Versions
 from synapse_git.history.storage.database import HistoryError
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import FileState
@@ -263,7 +263,7 @@ class Recorder:
     def _save(self, drafts: list[Draft], survival: Survival | None, git_returns: GitReturns, head: str) -> list[Change]:
         fingerprint_losses.find_losses(drafts, self.tree, self.store.blobs)
         changed = [one for one in drafts if one.changed]
-        file_renames.follow(drafts)
+        moved_files.follow(drafts)
         returned_lines.follow_moves([one for one in drafts if GITLINK not in (one.old.mode, one.new.mode)])
         returning = returned_lines.Returns(self.store, self.id, self.tree, head)
         for one in changed:

@@ -23,7 +23,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.losses import copy_then_cut
 from synapse_git.history.recording.losses.other_files import OtherFiles
-from synapse_git.history.recording.renamed_names import Versions
+from synapse_git.history.recording.name_swaps import Versions
 from synapse_git.history.sharing import Shared
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
