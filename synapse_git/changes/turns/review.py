@@ -14,14 +14,13 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.plumbing import filters
-from synapse_git.changes.turns import file_versions, stretches
-from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version, Write
+from synapse_git.changes.turns import stretches
+from synapse_git.changes.turns.file_versions import Change, FileVersions, Version
 from synapse_git.changes.turns.stretches import Stretch
-from synapse_git.changes.work import patches, separation
+from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Blob, is_called
 from synapse_git.changes.work.patches import FileStat, Sides
 from synapse_git.history.lines import line_matching
-from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import thinning, turns
 from synapse_git.history.storage.records import STASH_DROP, Entry
@@ -37,7 +36,7 @@ Wanted = Callable[[str, str], bool]
 class TurnPart(NamedTuple):
     """What a turn changed in the checkout at ``root``, which may have been removed since.
 
-    ``sides``: one for each patch, oldest first. There are several if a file lost the agent's work between two writes.
+    ``sides``: one for each patch, oldest first. There are several if others changed a file between two writes.
     ``not_kept``: files whose change cannot be shown, since a version is too large or has no copy.
     ``uncertain``: files with changes that either this agent or another one made. Those are not in ``sides``.
     ``ignored``: ignored files, whose content is never shown.
@@ -238,47 +237,14 @@ def _is_gits(stored: Stored) -> bool:
 
 
 def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> dict[str, list[Change]]:
-    """The agent's changes, and those of Git that may put them aside or bring them back."""
+    """The agent's changes, and those that may bring back what it has discarded."""
     changes = defaultdict[str, list[Change]](list)
     for stored in entries:
         if stored.entry.ignored or stored.entry.after.is_mount_point:
             continue
-        if is_by(agent, stored.entry) or (_is_gits(stored) and stored.path in changes):
+        if is_by(agent, stored.entry) or (stored.entry.moved == "pop" and stored.path in changes):
             changes[stored.path].append(_own_part(versions.change(stored), stored.entry))
-    return _under_last_names({path: _until_last_write(of_file) for path, of_file in changes.items()})
-
-
-def _until_last_write(changes: Sequence[Change]) -> list[Change]:
-    """Drop Git's changes after the agent's last write, except up to the pop of a stash made before that write."""
-    end = stashes = 0
-    for number, change in enumerate(changes, 1):
-        by_git = change.stored.entry if change.stored and _is_gits(change.stored) else None
-        if by_git is None or (by_git.moved == "pop" and not stashes):
-            end, stashes = number, 0
-        elif by_git.moved in ("stash", "pop"):
-            stashes += 1 if by_git.moved == "stash" else -1
-    return [*changes[:end]]
-
-
-def _under_last_names(changes: dict[str, list[Change]]) -> dict[str, list[Change]]:
-    """A file that the agent created and then moved keeps its changes. As one new file it would show others' lines too.
-
-    ``changes``: by path, in the order of their first ones.
-    """
-    joined: dict[str, list[Change]] = {}
-    for path, own in changes.items():
-        moved = (old for old, earlier in joined.items() if _is_moved_to(earlier, own[0]))
-        if old_path := next(moved, None):
-            own = [*joined.pop(old_path)[:-1], *own[1:]]
-        joined[path] = own
-    return joined
-
-
-def _is_moved_to(changes: Sequence[Change], creation: Change) -> bool:
-    """Do ``changes`` create a file, and end by deleting the content with which ``creation`` begins?"""
-    if len(changes) < 2 or changes[0].before.mode or changes[-1].after.mode or creation.before.mode:
-        return False
-    return bool(creation.after.blob) and creation.after.blob == changes[-1].before.blob
+    return changes
 
 
 def _own_part(change: Change, entry: Entry) -> Change:
@@ -319,17 +285,13 @@ def _summed(files: Iterable[FileStat]) -> list[FileStat]:
 
 
 def _stretches(versions: FileVersions, changes: Sequence[Change]) -> list[Stretch] | None:
-    """What shows the agent's ``changes`` to one file, without those that cancel out. None if that cannot be known."""
-    whole = _pair(versions, changes)
-    if whole is None:
-        return None
-    found = [_stretch(versions, changes, *whole)]
-    if not stretches.shows_all(versions, changes, *whole):
-        found = []
-        for some in stretches.divided(versions, changes):
-            if (pair := _pair(versions, some)) is None:
-                return None
-            found.append(_stretch(versions, some, *pair))
+    """What shows the agent's ``changes`` to one file, without those that cancel out. None if a version was not kept."""
+    found = []
+    for run in stretches.unbroken_runs(versions, changes):
+        old, new = versions.load(run[0].before), versions.load(run[-1].after)
+        if old is None or new is None:
+            return None
+        found.append(_stretch(versions, run, old, new))
     return [stretch for stretch in found if stretch.old != stretch.new]
 
 
@@ -353,26 +315,3 @@ def _without_unrestored(versions: FileVersions, old: Blob, new: Blob, result: Ve
     present = set(map(line_matching.fingerprint, line_matching.split(left.content or b"")))
     kept = [line for line in lines if line not in restored or line_matching.fingerprint(line) in present]
     return Blob(new.mode, b"".join(kept))
-
-
-def _pair(versions: FileVersions, changes: Sequence[Change]) -> tuple[Blob, Blob] | None:
-    """The file as the last of ``changes`` left it, first without the agent's. None if that cannot be known."""
-    agent = Writer(("agent",))
-
-    def writer_of(stored: Stored | None) -> Writer:
-        if stored is None:
-            return PERSON
-        return Writer(how="git") if _is_gits(stored) else agent
-
-    chain = versions.without_gaps(changes)
-    first, last = versions.load(chain[0].before), versions.load(chain[-1].after)
-    if first is None or last is None:
-        return None
-    if all(writer_of(change.stored) == agent for change in chain):
-        return first, last
-    writes = [Write(writer_of(change.stored), versions.load(change.after), moved=change.moved) for change in chain]
-    lines = file_versions.replayed(first, file_versions.without_detours(first, writes))
-    if lines is None:
-        return first, last
-    others = separation.without(lines, lambda owners: owners - {agent}).content
-    return (Blob(first.mode or last.mode, others) if others or first.mode else MISSING), last

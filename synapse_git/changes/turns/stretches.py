@@ -1,22 +1,15 @@
-"""Divide an agent's changes to a file where one patch cannot show them all.
-
-Between two writes a file may lose the agent's earlier work: by a switch to another branch, or by somebody's edit.
-"""
+"""Divide an agent's changes into patches, each of which leads from one version that existed to another."""
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.turns.file_versions import Change, FileVersions
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.changes.work.patches import Sides
-from synapse_git.history.lines.line_matching import fingerprint, is_significant
-
-Growth = Counter[bytes]
-"""By fingerprint, how many lines a change adds. The number is negative if it removes them."""
+from synapse_git.history.storage.store import Status
 
 
 class Stretch(NamedTuple):
@@ -27,42 +20,33 @@ class Stretch(NamedTuple):
     new: Blob
 
 
-def shows_all(versions: FileVersions, changes: Sequence[Change], old: Blob, new: Blob) -> bool:
-    """Does the patch from ``old`` to ``new`` have each line that the agent's ``changes`` add or remove in sum?"""
-    if all(map(_is_own, changes)) and len(versions.without_gaps(changes)) == len(changes):
-        return True
-    own = Growth()
-    for change in filter(_is_own, changes):
-        own.update(_growth(versions.load(change.before), versions.load(change.after)))
-    shown = _growth(old, new)
-    return all(count * shown[text] > 0 for text, count in own.items() if count)
+def unbroken_runs(versions: FileVersions, changes: Sequence[Change]) -> list[list[Change]]:
+    """Join the changes to one file, oldest first, while each starts where the last one ended.
 
-
-def divided(versions: FileVersions, changes: Sequence[Change]) -> list[list[Change]]:
-    """Begin a new list at each write before which the file has lost some of the agent's work.
-
-    So does a deletion after others have changed the file. In one list, it would cancel out the file's creation.
-    ``changes``: the agent's and Git's, oldest first. The first one is the agent's.
+    A change that only brings lines back is left out, unless it cancels a discard of its run.
     """
-    lists: list[list[Change]] = [[]]
-    by_git: list[Change] = []
-    own = Growth()
+    runs: list[list[Change]] = []
     for change in changes:
-        if not _is_own(change):
-            by_git.append(change)
-            continue
-        before = versions.load(change.before)
-        meanwhile = _growth(versions.load(lists[-1][-1].after), before) if lists[-1] else Growth()
-        deletes_others = not change.after.mode and any(meanwhile.values())
-        if deletes_others or any(count * own[text] < 0 for text, count in meanwhile.items()):
-            lists.append([change])
-            own.clear()
+        is_joined = bool(runs) and versions.is_same(runs[-1][-1].after, change.before)
+        if change.moved:
+            if is_joined and _has_discard_to_cancel(runs[-1]):
+                runs[-1].append(change)
+        elif is_joined:
+            runs[-1].append(change)
         else:
-            lists[-1] += [*by_git, change]
-        by_git = []
-        own.update(_growth(before, versions.load(change.after)))
-    lists[-1] += by_git
-    return lists
+            runs.append([change])
+    return runs
+
+
+def _has_discard_to_cancel(run: Sequence[Change]) -> bool:
+    """Has the run discarded others' lines that are back by now, more often than it has brought some back?"""
+    waiting = 0
+    for change in run:
+        if change.moved:
+            waiting -= 1
+        elif change.stored and change.stored.entry.victims and change.stored.status is Status.CLOSED:
+            waiting += 1
+    return waiting > 0
 
 
 def position(changes: Sequence[Change]) -> int:
@@ -95,20 +79,3 @@ def _nearest(ascending: Sequence[int], wanted: int) -> int:
     index = bisect_left(ascending, wanted)
     neighbours = ascending[max(index - 1, 0) : index + 1]
     return min(neighbours, key=lambda number: abs(number - wanted))
-
-
-def _is_own(change: Change) -> bool:
-    return change.stored is not None and change.stored.entry.author.how != "git"
-
-
-def _growth(old: Blob | None, new: Blob | None) -> Growth:
-    """Empty unless both are texts that were kept."""
-    if old is None or new is None or any(b"\0" in (blob.content or b"") for blob in (old, new)):
-        return Growth()
-    growth = _lines(new)
-    growth.subtract(_lines(old))
-    return growth
-
-
-def _lines(blob: Blob) -> Counter[bytes]:
-    return Counter(map(fingerprint, filter(is_significant, (blob.content or b"").splitlines())))
