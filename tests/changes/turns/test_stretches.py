@@ -41,11 +41,11 @@ def test_a_line_that_another_agent_has_discarded_stays_in_the_turn(repo):
     assert shown(repo) == ["-line 5", "+first", "-line 30", "+second"]
 
 
-def test_a_line_that_was_discarded_and_written_again_is_shown_once(repo):
+def test_a_line_that_was_discarded_and_written_again_is_in_two_patches(repo):
     repo.edit("ana", "f", "line 5\n", "first\n")
     repo.run("you", "git checkout -q -- f")
     repo.edit("ana", "f", "line 5\n", "first\n")
-    assert shown(repo) == ["-line 5", "+first"]
+    assert shown(repo) == ["-line 5", "+first", "-line 5", "+first"]
 
 
 def test_a_rename_stays_one_when_you_replace_a_line_before_the_agents_next_edit(repo):

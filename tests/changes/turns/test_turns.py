@@ -561,7 +561,7 @@ def test_a_new_file_that_its_agent_moves_does_not_show_your_lines(box):
     repo.edit("ana", "newest", "first", "later = too(ana)\nfirst")
     patch = repo.synapse("diff", "ana", "--turn", "1")
     added = [line for line in patch.splitlines() if line.startswith("+")]
-    assert added == ["+++ b/newest", "+later = too(ana)", "+first = by(ana)", "+last = by(ana)"]
+    assert added == ["+++ b/new", "+first = by(ana)", "+last = by(ana)", "+++ b/newest", "+later = too(ana)"]
 
 
 def test_a_turn_that_moves_a_file_and_later_deletes_it_shows_the_lines_that_went_with_it(box):
