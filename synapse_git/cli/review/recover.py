@@ -257,13 +257,13 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
 def _other_names(one: Recovered) -> Iterator[str]:
     if one.renamed_from:
         yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
-    if not one.similar or not os.path.lexists(one.version._replace(path=one.similar).full):
-        return
-    similar = repo_paths.show(one.similar)
-    if one.version.base:
-        yield f"  {similar} is new and looks like it. If it was renamed, move the lines there"
-    else:
-        yield f"  {similar} looks like it, and may be its old name"
+    for path in one.similar:
+        if not os.path.lexists(one.version._replace(path=path).full):
+            continue
+        if one.version.base:
+            yield f"  {repo_paths.show(path)} is new and looks like it. If it was renamed, move the lines there"
+        else:
+            yield f"  {repo_paths.show(path)} looks like it, and may be its old name"
 
 
 def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:

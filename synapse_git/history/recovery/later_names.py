@@ -21,6 +21,7 @@ from synapse_git.repo.git_objects import GitObjects
 
 _MAX_HEAD_MOVES = 200
 _MAX_NEW_FILES = 20
+_MAX_SIMILAR = 3
 _MAX_ENTRIES = 10_000
 # A rename that came with the loss may be recorded this much earlier.
 _SAME_COMMAND_S = 2.0
@@ -53,25 +54,26 @@ class LaterNames:
                 return path
         return ""
 
-    def similar(self, lost: Version) -> str:
-        """A file that may be the missing one under another name, or other work. '' for none.
+    def similar(self, lost: Version) -> list[str]:
+        """The files that may be the missing one under another name, or other work. The likeliest comes first.
 
         A committed file may have been renamed since the loss. A new one may have an old name, which a discard has
         brought back.
         """
         if lost.stored is None or not lost.copy.mode or os.path.lexists(lost.full):
-            return ""
+            return []
         others = [*self._new_since(lost)] if lost.base else self._possible_old_names(lost, lost.stored.worktree)
         if not others:
-            return ""
+            return []
         own, committed = _fingerprints(lost.load() or b""), _fingerprints(self._committed(lost))
 
         def likeness(path: str) -> float:
             other = self._lines(lost._replace(path=path).full)
             return max(kept_share(own, other), kept_share(committed, other)) if lost.base else kept_share(other, own)
 
-        best = max(others, key=likeness)
-        return best if likeness(best) >= RENAME_SHARE else ""
+        shares = {path: likeness(path) for path in others}
+        alike = [path for path, share in shares.items() if share >= RENAME_SHARE]
+        return sorted(alike, key=lambda path: -shares[path])[:_MAX_SIMILAR]
 
     def _possible_old_names(self, lost: Version, worktree: int) -> list[str]:
         """Those with the same file name come first."""

@@ -64,7 +64,7 @@ class Recovered(NamedTuple):
 
     ``is_merged``: the file also has what came with the loss, or after it. ``sidecars``: those of a database.
     ``renamed_from``: the path at which it was lost, if that is another. ``beside``: the copy's path, for `Way.BESIDE`.
-    ``similar``: a file that may be this one under another name.
+    ``similar``: the files that may be this one under another name.
     ``has_earlier``: for `Way.BESIDE`, an earlier loss of the file has no copy beside it yet.
     """
 
@@ -75,7 +75,7 @@ class Recovered(NamedTuple):
     sidecars: Sequence[Version] = ()
     renamed_from: str = ""
     beside: str = ""
-    similar: str = ""
+    similar: Sequence[str] = ()
     has_earlier: bool = False
 
 
@@ -213,7 +213,7 @@ class Archive:
                 try:
                     present = reversals.at_present_path(version)
                     result = reversals.of(present)
-                    similar[present.full] = reversals.similar_file(present)
+                    similar[present.full] = reversals.similar_files(present)
                 except CheckoutError as error:
                     failed.append(Failure(version, str(error)))
                     continue

@@ -41,9 +41,9 @@ class Reversals:
         path = self._later_names.of(lost) if self._later_names and has_content_to_place else ""
         return lost._replace(path=path) if path else lost
 
-    def similar_file(self, lost: Version) -> str:
+    def similar_files(self, lost: Version) -> list[str]:
         """See `LaterNames.similar`. Raises: CheckoutError."""
-        return self._later_names.similar(lost) if self._later_names else ""
+        return self._later_names.similar(lost) if self._later_names else []
 
     def of(self, lost: Version) -> Version | None:
         """The file as it stands, with what the loss took. None if that cannot be placed. Raises: CheckoutError.

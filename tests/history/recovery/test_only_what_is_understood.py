@@ -95,6 +95,13 @@ def test_a_renamed_file_that_cannot_be_merged_is_named(box):
     assert "mine" in repo.read("new.recovered-1")
 
 
+def test_each_new_file_that_looks_like_the_lost_one_is_named(box):
+    repo = with_branch(box, "true")
+    repo.run("bob", "for name in one two; do git show HEAD:old >$name; echo $name >>$name; done; rm old")
+    said = repo.synapse("recover", "old")
+    assert "one is new and looks like it" in said and "two is new and looks like it" in said
+
+
 def test_a_new_file_that_only_looks_like_the_lost_one_is_named_and_not_written(box):
     repo = with_branch(box, "true")
     repo.run("bob", "git show HEAD:old >other; echo more >>other; rm old")
