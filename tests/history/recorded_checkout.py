@@ -7,6 +7,7 @@ from tests.history.drivers import InProcess
 
 class RecordedCheckout:
     def __init__(self, box):
+        self.call_began = 0.0
         self._box = box
         self.root = box.cwd / "repo"
         box.done("git", "init", "-q", self.root)
@@ -18,7 +19,7 @@ class RecordedCheckout:
 
     def by(self, agent, script, *, exact=False):
         self.sh(script)
-        self.driver.record(Cause(Writer((agent,)), exact=exact))
+        self.driver.record(Cause(Writer((agent,)), exact=exact, began=self.call_began))
 
     def by_person(self, script):
         self.sh(script)

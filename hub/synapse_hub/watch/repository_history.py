@@ -11,6 +11,7 @@ from functools import partial
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
+from synapse_git.history.attribution.file_writers import Call
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import revealed_files
 from synapse_git.history.recording.calls import Calls
@@ -145,16 +146,16 @@ class RepositoryHistory:
     # ---- for its checkouts ----
 
     def cause_of(self, checkout: WatchedCheckout, reading: Reading) -> Cause:
-        full = checkout.recorder.tree.full(reading.path)
-        if full in self._restoring:
+        tree = checkout.recorder.tree
+        if tree.full(reading.path) in self._restoring:
             return Cause(reason="restored", restores=True)
         if not reading.old and (agent := self._earlier.owner(self._trees[checkout.root], reading)):
             return Cause(Writer((agent,)))
         root = repo_paths.innermost(self.worktree_roots(), checkout.root) or checkout.root
-        cause = self.calls.cause_of(full, root, reading, checkout.complete_at)
+        cause = self.calls.cause_of(tree, root, reading, checkout.complete_at)
         is_old = reading.changed_at < checkout.synced_at
         if is_old and (writer := revealed_files.earlier_writer(checkout.recorder, reading, checkout.synced_at)):
-            cause = self.calls.cause_of(full, root, reading, 0.0)
+            cause = self.calls.cause_of(tree, root, reading, 0.0)
             return cause if cause.writer.agents else Cause(writer)
         return cause
 
@@ -247,10 +248,15 @@ class RepositoryHistory:
 
     def _running_cause(self) -> Cause:
         """Who is behind a change of Git's state that is noticed now."""
-        running = self.calls.open(lambda call: call.writes == "anything")
+        running = self.calls.open(self._may_change_git_dir)
         if not running:
             return Cause()
         return Cause(Writer(tuple(sorted({call.agent for call in running})), "probably"), running[-1].id)
+
+    def _may_change_git_dir(self, call: Call) -> bool:
+        """A plain ``rm`` can remove a rebase's directory, and its autostash with it."""
+        named = map(os.fsdecode, call.named)
+        return call.writes == "anything" or any(repo_paths.covers(self._real_common_dir, path) for path in named)
 
 
 def _is_in_use(root: str, git_dir: str) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from functools import cache
 from typing import Any, NamedTuple
@@ -23,7 +23,7 @@ from synapse_git.changes.work.patches import FileStat, Sides
 from synapse_git.history.lines import line_matching
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import thinning, turns
-from synapse_git.history.storage.records import STASH_DROP, Entry
+from synapse_git.history.storage.records import LOST_IN_GIT, Entry
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import checkout
@@ -38,7 +38,8 @@ class TurnPart(NamedTuple):
 
     ``sides``: one for each patch, oldest first. There are several if others changed a file between two writes.
     ``not_kept``: files whose change cannot be shown, since a version is too large or has no copy.
-    ``uncertain``: files with changes that either this agent or another one made. Those are not in ``sides``.
+    ``uncertain``: files with changes that either this agent or somebody else made. Those are not in ``sides``.
+    ``doubts``: for those of them that may be the person's, the `Writer.doubt`.
     ``ignored``: ignored files, whose content is never shown.
     """
 
@@ -48,6 +49,7 @@ class TurnPart(NamedTuple):
     not_kept: Sequence[str]
     uncertain: Sequence[str]
     ignored: Sequence[str]
+    doubts: Mapping[str, str]
 
     @property
     def patch_counts(self) -> Counter[str]:
@@ -90,6 +92,7 @@ class TurnSummary(NamedTuple):
             "files": [row(part, file.path) | file.document() for part in self.parts for file in part.files],
             "not_kept": [row(part, path) for part in self.parts for path in part.not_kept],
             "uncertain": [row(part, path) for part in self.parts for path in part.uncertain],
+            "doubtful": [row(part, path) for part in self.parts for path in sorted(part.doubts)],
             "ignored": [row(part, path) for part in self.parts for path in part.ignored],
             "complete": self.is_complete,
         }
@@ -116,8 +119,8 @@ def no_turns(agent: str) -> UsageError:
 def is_by(agent: str, entry: Entry) -> bool:
     """Is it the work of ``agent`` or its subagents, for certain? An undo, and what Git moved, is nobody's."""
     writer = entry.author
-    is_own = bool(writer.agents) and all(is_called(name, agent) for name in writer.agents)
-    return is_own and writer.how != "git" and not entry.undone and entry.reason != STASH_DROP
+    is_own = bool(writer.agents) and not writer.is_doubtful and all(is_called(name, agent) for name in writer.agents)
+    return is_own and writer.how != "git" and not entry.undone and entry.reason not in LOST_IN_GIT
 
 
 def entries_of(store: Store, agent: str, start: float, end: float) -> list[Stored]:
@@ -212,9 +215,10 @@ class TurnReview:
             files = _summed(file for _ in changed for file in next(stats))
             visible = [stored for stored in entries[turn] if not stored.entry.ignored and not _is_gits(stored)]
             uncertain = {stored.path for stored in visible if not is_by(writer or turn.agent, stored.entry)}
+            doubts = {stored.path: stored.entry.writer.doubt for stored in visible if stored.entry.writer.is_doubtful}
             ignored = {stored.path for stored in entries[turn] if _is_ignored_work(stored.entry)}
             not_kept = [path for path, some in found[turn].items() if some is None]
-            parts[turn] = TurnPart(root, changed, files, sorted(not_kept), sorted(uncertain), sorted(ignored))
+            parts[turn] = TurnPart(root, changed, files, sorted(not_kept), sorted(uncertain), sorted(ignored), doubts)
         return parts
 
     def _tree_at(self, root: str) -> WorkingTree:
@@ -233,7 +237,7 @@ def _is_ignored_work(entry: Entry) -> bool:
 
 
 def _is_gits(stored: Stored) -> bool:
-    return stored.entry.author.how == "git"
+    return stored.entry.author.how == "git" or stored.entry.reason in LOST_IN_GIT
 
 
 def _by_path(versions: FileVersions, agent: str, entries: Sequence[Stored]) -> dict[str, list[Change]]:

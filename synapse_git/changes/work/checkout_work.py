@@ -18,7 +18,7 @@ from synapse_git.changes.plumbing import filters
 from synapse_git.changes.work import json_commas, renames, separation
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers, sessions_of
+from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Chosen, Writer, Writers, sessions_of
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership, Run
 from synapse_git.history.storage.records import FileState
@@ -44,7 +44,7 @@ def by(*names: str) -> Chosen:
     def chosen(writer: Writer) -> bool:
         if writer.how == "git":
             return GIT in names
-        called = [any(is_called(agent, name) for name in names) for agent in writer.agents or (YOU,)]
+        called = [any(is_called(agent, name) for name in names) for agent in writer.candidates]
         return (all(called) or _name_of(writer) in names) if writer.is_uncertain else any(called)
 
     return chosen
@@ -57,19 +57,23 @@ def is_called(agent: str, name: str) -> bool:
 def names_of(writers: Iterable[Writer]) -> list[str]:
     """The names that `by` takes, sorted, with the person last. A subagent counts as its session.
 
-    An uncertain writer has a name of its own: ``claude-1 or claude-2``.
+    An uncertain writer has a name of its own: ``claude-1 or claude-2``, or ``claude-1 or you``.
     """
     return sorted({*map(_name_of, writers)}, key=lambda name: (name == YOU, len(name), name))
 
 
 def _name_of(writer: Writer) -> str:
-    return GIT if writer.how == "git" else " or ".join(sessions_of(writer.agents)) or YOU
+    if writer.how == "git":
+        return GIT
+    return replace(writer, agents=tuple(sessions_of(writer.agents))).name
 
 
 def _taken(writer: Writer, names: Sequence[str]) -> Writer:
     """An uncertain ``writer`` as its first candidate among ``names``, if it has one."""
-    candidates = [agent for agent in writer.agents if any(is_called(agent, name) for name in names)]
-    return replace(writer, agents=(candidates[0],)) if candidates and writer.is_uncertain else writer
+    candidates = [agent for agent in writer.candidates if any(is_called(agent, name) for name in names)]
+    if not candidates or not writer.is_uncertain:
+        return writer
+    return PERSON if candidates[0] == YOU else replace(writer, agents=(candidates[0],), doubt="")
 
 
 def matches(path: str, pathspecs: Collection[str]) -> bool:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import cached_property
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -13,8 +14,8 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution import evidence, manifests
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Suspect
-from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep
-from synapse_git.history.lines.writers import PERSON, Cause, Writer
+from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, Scope, WritingStep
+from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Cause, Writer, Writers
 
 # The reason of a call of an edit tool.
 EDIT = "an edit"
@@ -49,7 +50,7 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     ``running_since``: None until it is known to have run, since it may still wait for permission.
     ``follow_up``: the tool has ended, and the user's own hooks may be formatting its files.
     ``synced``: when the sync point before it began. ``steps``: those that can write; None if they are not known.
-    ``scope``: that of all its steps together.
+    ``scope``: that of all its steps together. ``stashes``: the ids of the stash entries that it says it applies.
     """
 
     id: str
@@ -64,6 +65,8 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     synced: float = 0.0
     steps: tuple[WritingStep, ...] | None = None
     scope: Scope | None = None
+    kind: CallKind = CallKind.UNKNOWN
+    stashes: tuple[str, ...] = ()
 
     @property
     def may_stray(self) -> bool:
@@ -95,7 +98,8 @@ class Changed(NamedTuple):
     """A file that changed at ``at`` by its own stamp, and is seen at ``now``. ``synced``: the last sync point.
 
     ``clean``: it is as HEAD has it now. ``worktree``: for a submodule, that of its superproject.
-    ``destructive``: the change takes work away, and is no ordinary edit.
+    ``destructive``: the change takes work away, and is no ordinary edit. ``owners``: whose the file was before.
+    ``may_be_from_git``: tells whether Git can have written the present content.
     """
 
     path: str
@@ -107,6 +111,16 @@ class Changed(NamedTuple):
     clean: bool = False
     worktree: Worktree = Worktree()
     destructive: bool = False
+    owners: Writers = NOBODY
+    may_be_from_git: Callable[[], bool] = bool
+
+    @property
+    def is_source(self) -> bool:
+        """Is it tracked or was it typed before, and no file that builds and installs write?"""
+        was_typed = any(owner.is_doubtful or not owner.is_guess for owner in self.owners)
+        if self.ignored or not (self.tracked or was_typed):
+            return False
+        return not manifests.is_written_by_installers(os.path.relpath(self.path, self.worktree.root or "/"))
 
 
 class Inquiry:
@@ -144,15 +158,15 @@ class Inquiry:
         if self._changed.clean:  # a script quotes the lines that it wrote, but somebody else has discarded them
             suspects = [suspect for suspect in suspects if not suspect.is_done]
         pieces = evidence.pieces(old, new, suspects)
-        strongest: dict[tuple[str, ...], Finding] = {}
+        strongest: dict[tuple[tuple[str, ...], bool], Finding] = {}
         for piece in sorted(pieces, key=lambda piece: piece.finding.evidence):
-            strongest[piece.finding.agents] = piece.finding
+            strongest[self._party(piece.finding)] = piece.finding
         if len(strongest) < 2:
             return [(next(iter(strongest.values()), self.whole()), new)]
         order = sorted(strongest)
         steps = (
-            evidence.applied(old, (piece.hunk for piece in pieces if piece.finding.agents <= agents))
-            for agents in order[:-1]
+            evidence.applied(old, (piece.hunk for piece in pieces if self._party(piece.finding) <= party))
+            for party in order[:-1]
         )
         return [*zip(map(strongest.__getitem__, order), [*steps, new], strict=True)]
 
@@ -161,8 +175,51 @@ class Inquiry:
             return self._by_calls(finding)
         if running := [job for job in self._jobs if job.wrote(self._changed)]:
             agents = tuple(sorted({job.call.agent for job in running}))
-            return Cause(Writer(agents, "background"), reason=running[0].call.reason)
+            doubt = self._doubt([suspect for job in running for suspect in self._suspects_in_job(job)])
+            return Cause(Writer(agents, "background", doubt=doubt), reason=running[0].call.reason)
         return Cause()
+
+    def _party(self, finding: Finding) -> tuple[tuple[str, ...], bool]:
+        """Equal for the findings that give the same writer."""
+        return finding.agents, bool(self._doubt_about(finding))
+
+    def _suspects_in_job(self, job: Job) -> Iterator[Suspect]:
+        call = job.call
+        for number, step in enumerate(_steps(call, self._changed.path)):
+            if standing := _standing(step, call, self._changed):
+                yield Suspect(call.agent, call.id, number, step, standing)
+
+    def _doubt_about(self, finding: Finding) -> str:
+        if finding.evidence >= Evidence.TARGET:
+            return ""
+        return self._doubt(finding.suspects)
+
+    def _doubt(self, suspects: Sequence[Suspect]) -> str:
+        """The name of a step that ran, if none of ``suspects`` is meant to write the file. See `Writer.doubt`."""
+        if not suspects or any(map(self._is_meant_to_write, suspects)) or not self._is_source:
+            return ""
+        programs = (suspect for suspect in suspects if suspect.step.purpose is Purpose.RUNS)
+        return next(programs, suspects[0]).step.name
+
+    def _is_meant_to_write(self, suspect: Suspect) -> bool:
+        match suspect.step.purpose:
+            case Purpose.WRITES:
+                return True
+            case Purpose.RUNS:
+                return False
+            case Purpose.CHECKS_OUT:
+                return suspect.standing >= Evidence.MENTION or self._may_be_from_git
+            case Purpose.COMMITS:
+                # Hooks also put the unstaged changes aside, which leaves a file clean.
+                return self._changed.clean or any(map(Writer((suspect.agent,)).overlaps, self._changed.owners))
+
+    @cached_property
+    def _is_source(self) -> bool:
+        return self._changed.is_source
+
+    @cached_property
+    def _may_be_from_git(self) -> bool:
+        return self._changed.may_be_from_git()
 
     def _by_calls(self, finding: Finding) -> Cause:
         calls = [self._calls[suspect.agent, suspect.call] for suspect in finding.suspects]
@@ -177,12 +234,34 @@ class Inquiry:
             is_sure and is_in_text and finding.evidence is Evidence.QUOTE
         )
         seen = 0.0 if has_run else _time_within(self._changed, last)
-        writer = Writer(finding.agents, "sure" if is_sure else "probably", seen)
+        writer = Writer(finding.agents, "sure" if is_sure else "probably", seen, doubt=self._doubt_about(finding))
         exact = is_named and all(call.exact for call in calls)
         quoted = finding.evidence is Evidence.QUOTE and not any(suspect.step.is_patch for suspect in finding.suspects)
         generates = finding.evidence is Evidence.TEST_OUTPUT
         unnamed = finding.evidence < Evidence.MENTION
-        return Cause(writer, last.id, last.reason, exact, generates, quoted=quoted, unnamed=unnamed)
+        runs_git = any(suspect.step.purpose is Purpose.CHECKS_OUT for suspect in finding.suspects)
+        return Cause(
+            writer,
+            last.id,
+            last.reason,
+            exact,
+            generates,
+            quoted=quoted,
+            unnamed=unnamed,
+            kind=_kind(calls, finding),
+            stashes=last.stashes,
+            from_git=runs_git and self._may_be_from_git,
+            began=last.began,
+        )
+
+
+def _kind(calls: Sequence[Call], finding: Finding) -> CallKind:
+    kind = calls[0].kind
+    # A file that the call does not name may be one that the person has just popped.
+    may_be_persons_pop = kind is CallKind.TYPES and finding.evidence < Evidence.MENTION
+    if may_be_persons_pop or any(call.kind is not kind for call in calls):
+        return CallKind.UNKNOWN
+    return kind
 
 
 def confirms(call: Call, writer: Writer) -> bool:

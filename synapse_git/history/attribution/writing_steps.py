@@ -37,6 +37,19 @@ class Reach(StrEnum):
     INSTALLED = "installed"
 
 
+class Purpose(StrEnum):
+    """Which source files a step is meant to write. A change of any other may be the person's save."""
+
+    # All that it reaches: a script, an MCP tool, a formatter or a generator.
+    WRITES = "writes"
+    # None: a compiler, a test runner, or a program that we do not know.
+    RUNS = "runs"
+    # Those that it names or deletes, or into which it writes a version that Git has.
+    CHECKS_OUT = "checks out"
+    # Those that its agent has changed, since the commit's hooks may format them.
+    COMMITS = "commits"
+
+
 class Scope(msgspec.Struct, frozen=True, omit_defaults=True):
     """``roots``: the top directories of the worktrees in which something runs, or of which it names a directory.
 
@@ -54,6 +67,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     ``self_contained``: it writes no words but those of its text and of the file itself.
     ``is_patch``: it applies a patch, which somebody else may have written.
     ``is_literal``: it writes its text as it is, like ``echo``, and does not replace words within a line.
+    ``name``: for messages, such as ``go build``.
     """
 
     kind: Kind
@@ -65,6 +79,8 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     is_patch: bool = False
     is_literal: bool = False
     scope: Scope | None = None
+    purpose: Purpose = Purpose.WRITES
+    name: str = ""
 
     def has_target(self, path: str, within: str = "") -> bool:
         """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""

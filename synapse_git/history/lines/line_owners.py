@@ -540,7 +540,7 @@ class _Segment:
             self.inherit(arriving[at_new], FRESH)
 
     def follow_edits(self, writer: Writer, *, exact: bool) -> None:
-        """A line with a similar one in its place was edited, not undone. A guess takes over no line."""
+        """A line with a similar one in its place was edited, not undone."""
         leaving = [index for index in self.leaving if self.old[index].added_by]
         arriving = list(self.arriving)
         if exact:
@@ -550,7 +550,7 @@ class _Segment:
             line_matching.similar_pairs([self.old[at].text for at in leaving], [self.new[a] for a in arriving])
         )
         for at_old, at_new in pairs:
-            if writer.is_guess:
+            if not _may_take_over(self.old[leaving[at_old]], writer):
                 self.inherit(arriving[at_new], self.old[leaving[at_old]].added_by)
                 del self.leaving[leaving[at_old]]
             else:
@@ -601,7 +601,7 @@ class _Segment:
         line = self.old[index]
         if line.removed_by:
             return line
-        built_on = index in self._edited and any(owner.agents != writer.agents for owner in line.added_by)
+        built_on = index in self._edited and any(owner.candidates != writer.candidates for owner in line.added_by)
         return line._replace(removed_by=FRESH) if built_on or not line.added_by else None
 
     def undone(self) -> list[Undone]:
@@ -616,6 +616,13 @@ def _is_foreign(line: Line, writer: Writer) -> bool:
     """Is it somebody else's uncommitted line to an agent? What the person changes in a line makes it the person's."""
     is_typed = bool(line.added_by) and all(owner.how != "git" for owner in line.added_by)
     return is_typed and bool(writer.agents) and not line_order.overlap(line.added_by, frozenset({writer}))
+
+
+def _may_take_over(line: Line, writer: Writer) -> bool:
+    """A guess takes over no line. But a doubtful edit of the agent's own line may be the person's correction."""
+    if writer.is_doubtful:
+        return any(owner.agents == writer.agents for owner in line.added_by)
+    return not writer.is_guess
 
 
 def _in_step(segments: Iterable[_Segment]) -> Iterator[tuple[bytes, bytes]]:

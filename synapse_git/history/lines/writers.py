@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from enum import StrEnum
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -25,6 +26,9 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
     ``adopted_from``: the agents who probably wrote it, if it was adopted from those. For a discard it is still theirs.
 
     ``subagent``: the finished subagent that wrote it. The change is its session's now.
+
+    ``doubt``: not empty if the change may as well be the person's. It names the command that ran meanwhile, such as
+    ``go build``, or is `MIXED_BY_GIT`. Such a change counts as a third writer's, apart from both candidates.
     """
 
     agents: tuple[str, ...] = ()
@@ -33,11 +37,24 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
     inherited: str = ""
     adopted_from: tuple[str, ...] = ()
     subagent: str = ""
+    doubt: str = ""
 
     @property
     def name(self) -> str:
         """As shown to the person."""
-        return " or ".join(self.agents) or YOU
+        return " or ".join(self.candidates)
+
+    @property
+    def candidates(self) -> tuple[str, ...]:
+        """The names of all who may have made the change."""
+        if self.is_doubtful or not self.agents:
+            return *self.agents, YOU
+        return self.agents
+
+    @property
+    def is_doubtful(self) -> bool:
+        """Is it an agent's change or the person's?"""
+        return bool(self.doubt) and self.how != "git"
 
     @property
     def is_guess(self) -> bool:
@@ -45,8 +62,8 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
 
     @property
     def is_uncertain(self) -> bool:
-        """Was it one of several sessions?"""
-        return len(self.agents) > 1 and len(sessions_of(self.agents)) > 1
+        """Was it one of several sessions, or is it doubtful?"""
+        return self.is_doubtful or (len(self.agents) > 1 and len(sessions_of(self.agents)) > 1)
 
     def may_be(self, agent: str) -> bool:
         """Can this be ``agent``, its session or its subagent? An empty name stands for the person."""
@@ -59,7 +76,11 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
         return bool(self.subagent) and agent_names.SUBAGENT in agent and agent != self.subagent
 
     def overlaps(self, other: Writer) -> bool:
-        """Can both be the same writer?"""
+        """Do both count as the same writer?"""
+        return self.is_doubtful == other.is_doubtful and self.has_same_actor(other)
+
+    def has_same_actor(self, other: Writer) -> bool:
+        """Did both changes happen in calls of one agent, or both in none? Doubt makes no difference."""
         return any(map(self.may_be, other.agents or ("",)))
 
 
@@ -67,6 +88,8 @@ Writers = frozenset[Writer]
 Chosen = Callable[[Writer], bool]
 
 YOU = "you"
+MIXED_BY_GIT = "git"
+"""In `Writer.doubt`: one call had Git bring lines into the file and wrote it, and the two cannot be separated."""
 PERSON = Writer()
 NOBODY: Writers = frozenset()
 
@@ -82,6 +105,19 @@ def sessions_of(agents: Iterable[str]) -> list[str]:
     return sorted(sessions, key=lambda name: (len(name), name))
 
 
+class CallKind(StrEnum):
+    """What the words of a call say about lines that come back. The values are stored."""
+
+    # It runs a program that may do anything, or there was no call.
+    UNKNOWN = "unknown"
+    # It cannot apply a stash entry.
+    TYPES = "types"
+    # It applies a stash entry or recovers a file, and may also write.
+    RESTORES = "restores"
+    # Only Git moves lines, as in a stash, a pop, a pull or a plain rebase.
+    ONLY_GIT = "only git"
+
+
 class Share(NamedTuple):
     """One writer's part of a change. ``texts``: the file's lines after it and all earlier shares."""
 
@@ -94,6 +130,8 @@ class Cause(NamedTuple):
 
     ``restores``: the hub put a lost version back, which is no loss in its turn.
     ``quoted``: the writer's call spells the new lines out. ``unnamed``: it does not name the file.
+    ``stashes``: the ids of the stash entries that the call applies. ``began``: its start, in Unix seconds.
+    ``from_git``: the call runs Git, and the new content is one of Git's objects.
     ``divide``: set where the changed lines can tell more. From the old and the new lines, it gives each writer's share.
     """
 
@@ -106,3 +144,7 @@ class Cause(NamedTuple):
     quoted: bool = False
     unnamed: bool = False
     divide: Callable[[Sequence[bytes], Sequence[bytes]], list[Share]] | None = None
+    kind: CallKind = CallKind.UNKNOWN
+    stashes: tuple[str, ...] = ()
+    from_git: bool = False
+    began: float = 0.0

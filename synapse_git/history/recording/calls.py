@@ -19,9 +19,10 @@ from synapse_git.history.attribution import file_writers
 from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
-from synapse_git.history.lines.writers import Cause, Share, Writer
+from synapse_git.history.lines.writers import NOBODY, Cause, Share, Writer
 from synapse_git.history.recording import relabel
-from synapse_git.history.recording.checkout.reading import Reading
+from synapse_git.history.recording.checkout.reading import Reading, may_be_from_git
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.losses.destruction import is_destructive
 from synapse_git.history.storage.store import Store
@@ -70,19 +71,31 @@ class Calls:
         """Is no call open and no job known? Takes no lock."""
         return not self._open and not self._jobs
 
-    def cause_of(self, full: str, root: str, reading: Reading, synced_at: float) -> Cause:
-        """Who changed the file at the absolute path ``full``, in the worktree at ``root``.
+    def cause_of(self, tree: WorkingTree, root: str, reading: Reading, synced_at: float) -> Cause:
+        """Who changed the file in ``tree``, which is the worktree at ``root`` or one of its submodules.
 
         ``synced_at``: the last sync point of its checkout.
         """
+        full = tree.full(reading.path)
         calls, jobs = self.open(), [running.job for running in self._jobs]
         worktree = Worktree(root, files.written_at(f"{root}/.git") if os.path.isfile(f"{root}/.git") else 0.0)
         has_distant_calls = any(not worktree.is_in(call.scope) for call in (*calls, *(job.call for job in jobs)))
         # Only calls of other worktrees need this, and it reads the file's last copy.
         destructive = has_distant_calls and is_destructive(reading, self._store.blobs)
         tracked, at = reading.base is not None, reading.changed_at
+        owners = reading.old.ownership.owners if reading.old else NOBODY
         changed = Changed(
-            full, tracked, at, time.time(), synced_at, reading.ignored, reading.clean, worktree, destructive
+            full,
+            tracked,
+            at,
+            time.time(),
+            synced_at,
+            reading.ignored,
+            reading.clean,
+            worktree,
+            destructive,
+            owners,
+            partial(may_be_from_git, reading, tree.objects),
         )
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
@@ -159,8 +172,9 @@ class Calls:
 
     def add_job(self, call: Call, found: Sequence[tuple[int, str]], began: float) -> None:
         """``call`` has left these processes running, each a PID and its start. Its first window is at ``began``."""
+        steps = call.steps and tuple(replace(step, text=b"") for step in call.steps)
         with self._lock:
-            self._set_jobs([*self._jobs, _Running(Job(replace(call, steps=None), (began,)), tuple(found))])
+            self._set_jobs([*self._jobs, _Running(Job(replace(call, steps=steps), (began,)), tuple(found))])
 
     def edited(self, agent: str) -> None:
         """A dev server or a watcher of ``agent`` may react to its edit."""

@@ -34,6 +34,7 @@ class Draft:
     ``reverted``: for a recovery or an undo, all that it took out. ``undone`` has only what counts as a loss.
     ``unstashed``: it brings back what was stashed under an earlier name of the file.
     ``popped``: it brings back what was stashed, under any name, or what its writers had lost.
+    ``unparked``: it brings back the person's lines from a commit that the writer made in this turn.
     ``stashed_unseen``: those of ``returned`` that the writer stashed in this turn, before they were recorded.
     ``before_credit``: if the change was credited to Git, its writer and `typed_lines`.
     ``cuts_lfs_lines``: an edit tool took uncommitted lines out of a file in LFS, where lines have no owners.
@@ -52,6 +53,7 @@ class Draft:
     old: Content = field(default_factory=Content)
     unstashed: bool = False
     popped: bool = False
+    unparked: bool = False
     stashed_unseen: list[Undone] = field(default_factory=list)
     before_credit: tuple[Writer, list[Line] | None] | None = None
     cuts_lfs_lines: bool = False

@@ -85,7 +85,7 @@ class Entries:
         stash, stashed = "", list[Undone]()
         if survival:
             stash, (stashed, lost) = survival.in_stash(one.path, lost, draft.old.whole)
-        own = all(owner.agents == entry.writer.agents for hunk in lost for owner in hunk.owners)
+        own = all(owner.candidates == entry.writer.candidates for hunk in lost for owner in hunk.owners)
         if own and not removal and not entry.writer.seen:
             lost = []
         if not survival and self._others.is_outward_link(one.path, old):
@@ -138,8 +138,12 @@ def _edits_persons_lines_away(draft: Draft) -> bool:
     if draft.cuts_lfs_lines:
         return PERSON in draft.owned.owners
     removed = (line for line in draft.owned.lines or () if line.removed_by == FRESH and is_significant(line.text))
-    # A guess during a call that still waits for permission becomes the person's if the call is declined.
-    return any(owner == PERSON or (owner.is_guess and owner.seen) for line in removed for owner in line.added_by)
+    return any(_may_be_the_person(owner) for line in removed for owner in line.added_by)
+
+
+def _may_be_the_person(owner: Writer) -> bool:
+    """A guess during a call that still waits for permission becomes the person's if the call is declined."""
+    return owner == PERSON or owner.is_doubtful or bool(owner.is_guess and owner.seen)
 
 
 def _matters(hunks: list[Undone]) -> bool:

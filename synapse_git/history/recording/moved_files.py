@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import FRESH, Line
+from synapse_git.history.lines.writers import YOU, Cause
+from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage.file_owners import EXISTS
@@ -29,13 +33,36 @@ def follow(drafts: Sequence[Draft]) -> None:
         if not lines or all(owner.overlaps(writer) for owner in state.ownership.owners):
             continue
         target = by_blob.pop(source.old.blob, None) or _most_similar(source, [*created.values()])
-        if target is None or not target.cause.writer.overlaps(writer) or not created.pop(target.path, None):
+        if target is None or not target.cause.writer.has_same_actor(writer) or not created.pop(target.path, None):
             continue
         movers = frozenset({writer})
         marks = FRESH if target.new.blob == source.old.blob else movers  # `write` takes a fresh line for another's
         written = line_owners.write(line_owners.in_new_file(lines, movers, marks), writer, target.new.texts or ())
         target.owned = target.owned._replace(lines=written.lines)
         source.undone = [hunk for hunk in written.undone if hunk.owners != movers]
+
+
+def with_doubt_about_new_names(found: Sequence[tuple[Reading, Cause]]) -> list[tuple[Reading, Cause]]:
+    """If the person may have deleted a file in this pass, a new one that no call names may be its new name.
+
+    As a program's output it would go with an undo, which leaves the deletion.
+    """
+    deleters = (cause.writer for reading, cause in found if _is_newly_deleted(reading))
+    if not any(YOU in writer.candidates for writer in deleters):
+        return list(found)
+    result = []
+    for reading, cause in found:
+        is_new = not (reading.base or reading.old or reading.ignored)
+        if is_new and (cause.unnamed or cause.writer.how == "background"):
+            writer = replace(cause.writer, doubt=cause.writer.doubt or cause.reason)
+            cause = cause._replace(writer=writer, divide=None)
+        result.append((reading, cause))
+    return result
+
+
+def _is_newly_deleted(reading: Reading) -> bool:
+    existed = reading.old is None or bool(reading.old.copy.mode)
+    return existed and not reading.mode and not reading.ignored
 
 
 def _most_similar(source: Draft, created: Sequence[Draft]) -> Draft | None:

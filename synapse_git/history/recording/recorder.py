@@ -1,7 +1,7 @@
 """Bring the history of one checkout up to date: find what changed, and store it.
 
-A file passes through `reading`, `shares`, `drafts`, `fingerprint_losses`, `moved_files`, `returned_lines`,
-`restored_by_git`, `copy_then_cut`, `file_snapshots`, `entries` and `git_moves`, in that order.
+In order, a file passes through `reading`, `mixed_calls`, `shares`, `drafts`, `fingerprint_losses`, `moved_files`,
+`returned_lines`, `parking`, `restored_by_git`, `copy_then_cut`, `file_snapshots`, `entries` and `git_moves`.
 
 A command records by itself while no hub does, so two processes may read the same change. The first one stores it. The
 other finds the file's record replaced when it is about to store, and begins its pass again.
@@ -21,9 +21,11 @@ from synapse_git.base import texts
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Cause
 from synapse_git.history.recording import entries, moved_files, shares
-from synapse_git.history.recording.by_git import committed_touch_ups
+from synapse_git.history.recording.by_git import committed_touch_ups, parking
 from synapse_git.history.recording.by_git.git_moves import GitMoves
 from synapse_git.history.recording.by_git.merge_result import MergeResult
+from synapse_git.history.recording.by_git.mixed_calls import MixedCalls
+from synapse_git.history.recording.by_git.replays import Replays
 from synapse_git.history.recording.by_git.restored_by_git import GitReturns
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.recording.checkout.stashes import Stashes
@@ -71,6 +73,7 @@ class Recorder:
         self.head = worktree.head
         self._copier = Copier(store, tree)
         self._stashes = Stashes(tree)
+        self._replays = Replays(store, worktree.id, tree)
         self._renames = Renames(store, worktree.id, tree.objects)
         # Files that a call was still writing. The next pass reads them again.
         self._half_written: set[str] = set()
@@ -88,6 +91,8 @@ class Recorder:
         if not self.tree.exists():
             return self._retrying(partial(self._record_gone, cause_of))
         self._stashes.look()
+        if rebased_tip := self._replays.catch_up():
+            self.head, touched = rebased_tip, None
         head = refs.head(self.tree.git_dir)
         paths = None if touched is None else self._candidates({*touched, *named, *self._half_written}, head)
         ignored = None
@@ -161,18 +166,28 @@ class Recorder:
         merged = MergeResult.of(self.tree) if readings else None
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
         names = self.renamed_names(lambda: self._versions(readings, reader))
-        drafts = []
+        mixed = MixedCalls(self.tree, head, self.store.blobs, self._stashes, merged, readings)
+
+        def save_earlier(reading: Reading, version: Reading, cause: Cause) -> list[Change]:
+            """Store a version that the file had on its way to ``reading``."""
+            version.old = reading.old
+            earlier = draft(version, cause, self.store.blobs, reader, self._renames, names)
+            changes = self._save([earlier], survival, git_returns, self.head)
+            reading.old = self.store.file(self.id, reading.path)
+            return changes
+
+        found = []
         for reading in readings:
-            steps = shares.divided(reading, self._cause(reading, cause_of, merged), self.store.blobs, reader)
-            for version, cause in steps[:-1]:
-                version.old = reading.old
-                yield self._save(
-                    [draft(version, cause, self.store.blobs, reader, self._renames, names)],
-                    survival,
-                    git_returns,
-                    self.head,
-                )
-                reading.old = self.store.file(self.id, reading.path)
+            cause = self._cause(reading, cause_of, merged)
+            if version := mixed.merged_version(reading, cause):
+                yield save_earlier(reading, version, cause._replace(writer=replace(cause.writer, how="git")))
+            found.append((reading, cause))
+        found = [(reading, mixed.cause(reading, cause)) for reading, cause in found]
+        drafts = []
+        for reading, cause in moved_files.with_doubt_about_new_names(found):
+            steps = shares.divided(reading, cause, self.store.blobs, reader)
+            for step in steps[:-1]:
+                yield save_earlier(reading, *step)
             drafts.append(draft(*steps[-1], self.store.blobs, reader, self._renames, names))
         yield self._save(drafts, survival, git_returns, head)
 
@@ -268,6 +283,7 @@ class Recorder:
         returning = returned_lines.Returns(self.store, self.id, self.tree, head)
         for one in changed:
             returning.follow(one)
+            parking.give_back(self.store, self.tree, one)
         for one in drafts:
             git_returns.follow(one)
         others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
@@ -291,12 +307,14 @@ class Recorder:
             for one, state in zip(drafts, states, strict=True):
                 self.store.put_file(self.id, one.path, state)
                 git_returns.note_committed(one, state)
+                parking.note(self.store, self.id, self.head, one)
                 for entry in kept.get(one.path, ()):
                     self.store.put_entry(self.id, one.path, entry)
             copied.save()
             committed_touch_ups.mark(self.store, self.id, drafts)
             self.store.synced(self.id, head)
         self.head = head
+        self._replays.note(drafts)
         return [change for one, change in zip(drafts, changes, strict=True) if change and one.changed]
 
     def _is_overtaken(self, reading: Reading) -> bool:

@@ -19,10 +19,12 @@ def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> lis
     if not shares:
         return [(reading, cause)]
     *earlier, last = shares
-    if earlier and reading.raw != _on_disk(reading, reading.stored or b""):  # a filter: the file is one piece
+    if earlier and is_filtered(reading):  # the file is one piece
         agents = tuple(filter(None, names(share.cause.writer for share in shares)))
-        return [(reading, last.cause._replace(writer=Writer(agents, "probably", last.cause.writer.seen), exact=False))]
-    return [*((_version(reading, share), share.cause) for share in earlier), (reading, last.cause)]
+        doubt = max(share.cause.writer.doubt for share in shares)
+        writer = Writer(agents, "probably", last.cause.writer.seen, doubt=doubt)
+        return [(reading, last.cause._replace(writer=writer, exact=False))]
+    return [*((with_content(reading, b"".join(share.texts)), share.cause) for share in earlier), (reading, last.cause)]
 
 
 def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> list[Share]:
@@ -36,8 +38,14 @@ def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: Reader) -> lis
     return [] if old is None else cause.divide(old, new)
 
 
-def _version(reading: Reading, share: Share) -> Reading:
-    stored, base = b"".join(share.texts), reading.base
+def is_filtered(reading: Reading) -> bool:
+    """Does Git store something else than the file has, line ends aside?"""
+    return reading.raw != _on_disk(reading, reading.stored or b"")
+
+
+def with_content(reading: Reading, stored: bytes) -> Reading:
+    """An earlier version of a file that is not filtered. ``stored``: as Git would store it."""
+    base = reading.base
     raw = _on_disk(reading, stored)
     is_clean = base is not None and base.mode == git_mode(reading.mode) and has_content(base, stored)
     return replace(reading, raw=raw, stored=stored, size=len(raw), stamp=Stamp(settled=False), clean=is_clean)

@@ -11,7 +11,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
-from synapse_git.history.recording.checkout.stashes import Commit, read_commit
+from synapse_git.history.recording.checkout.stashes import Commit, changed_paths, read_commit
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.losses.survival import Survival, divide, fingerprints
 from synapse_git.history.recording.recorder import Recorder
@@ -19,7 +19,7 @@ from synapse_git.history.storage import file_owners, makers
 from synapse_git.history.storage.file_owners import Content, content_of
 from synapse_git.history.storage.records import STASH_DROP, Copy, Entry
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import refs, uncommitted
+from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _KNOWN = ("stash list", "")
@@ -52,7 +52,7 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
     owner = Writer((maker.agent,)) if maker and maker.agent else PERSON
     survival = Survival(home.tree, home.head, home.head)
     excluded = home.tree.selection().excluded
-    for path in _paths(home, commit)[:_MAX_FILES]:
+    for path in changed_paths(home.tree, commit)[:_MAX_FILES]:
         stashed = commit.entry(home.tree.objects, path)
         if stashed is None or stashed.mode == GITLINK or excluded.cover(path):
             continue
@@ -69,7 +69,8 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
         if any(hunk.size for hunk in lost):
             mode = stashed.mode if stat.S_ISREG(stashed.mode) else stashed.mode | 0o777
             copy = Copy(mode, len(raw), home.store.blobs.put(raw), commit.at)
-            _record(home, path, copy, commit, lost, cause)
+            stash_base = home.tree.objects.entry(commit.parent, path)
+            record_loss(home, path, copy, stash_base.key if stash_base else "", lost, cause._replace(reason=STASH_DROP))
 
 
 def _was_made_in(recorder: Recorder, commit: Commit) -> bool:
@@ -77,14 +78,6 @@ def _was_made_in(recorder: Recorder, commit: Commit) -> bool:
     branch = refs.branch(recorder.tree.git_dir)
     message = (recorder.tree.objects.read(commit.id, HISTORY_MAX_FILE_BYTES) or b"").partition(b"\n\n")[2]
     return bool(branch) and message.partition(b":")[0].endswith(b" " + repo_paths.to_bytes(branch))
-
-
-def _paths(recorder: Recorder, commit: Commit) -> list[str]:
-    paths = recorder.tree.between(commit.parent, commit.id)
-    if commit.untracked:
-        listed = uncommitted.ask(recorder.tree.root, ["ls-tree", "-r", "-z", "--name-only", commit.untracked])
-        paths += map(repo_paths.from_bytes, listed.split(b"\0")[:-1])
-    return paths
 
 
 def _content(recorder: Recorder, entry: TreeEntry | None) -> Content:
@@ -109,26 +102,30 @@ def _not_in_file(recorder: Recorder, path: str, changes: list[Undone], base: Con
     return divide(changes, fingerprints(present.parts() - base.parts()), Counter()).missing
 
 
-def _record(recorder: Recorder, path: str, copy: Copy, stash: Commit, lost: list[Undone], cause: Cause) -> None:
-    """The file itself stays as it is, so the entry ends with its present state."""
+def record_loss(recorder: Recorder, path: str, copy: Copy, base: str, lost: list[Undone], cause: Cause) -> None:
+    """Record that work which only Git still had is gone. ``copy`` has it, as a change of the version ``base``.
+
+    The file itself stays as it is, so the entry ends with its present state. Raises: CheckoutError.
+    """
     state = recorder.store.file(recorder.id, path)
-    base, at_head = (recorder.tree.objects.entry(commit, path) for commit in (stash.parent, recorder.head))
+    at_head = recorder.tree.objects.entry(recorder.head, path)
+    head_key = at_head.key if at_head else ""
     committed = _content(recorder, at_head)
     now = time.time()
     entry = Entry(
         at=now,
         writer=cause.writer,
         call=cause.call,
-        reason=STASH_DROP,
+        reason=cause.reason,
         before=copy,
         after=state.copy if state else Copy(committed.mode, committed.size, committed.blob, now),
         clean=state is None,
         owners=lost[0].owners,
         removal=True,
         lost=tuple(lost),
-        rebased=base != at_head,
-        base=base.key if base else "",
-        at_head=at_head.key if at_head else "",
+        rebased=base != head_key,
+        base=base,
+        at_head=head_key,
         late=True,
     )
     recorder.store.put_entry(recorder.id, path, entry)

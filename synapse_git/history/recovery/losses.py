@@ -135,6 +135,9 @@ def follow_dropped_stashes(recorder: Recorder, dropped: Collection[str], cause: 
         stash, (stashed, lost) = survival.in_stash(one.path, one.entry.stashed)
         lost = survival.not_committed(one.path, lost, _base(survival, one), one.entry.at)
         lost = others.not_copied(one.path, lost)
+        if (state := store.file(recorder.id, one.path)) and not state.copy.mode:
+            # The file is deleted or moved, so the lines that the entry removed are gone from it too.
+            lost = [replace(hunk, removed=()) for hunk in lost if hunk.added]
         entry = replace(one.entry, stash=stash, stashed=tuple(stashed), lost=(*one.entry.lost, *lost))
         if lost:
             entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason=STASH_DROP)

@@ -377,7 +377,7 @@ class Archive:
 
 
 def _cause(calls: Calls, tree: WorkingTree, synced_at: float, reading: Reading) -> Cause:
-    return calls.cause_of(tree.full(reading.path), tree.root, reading, synced_at)
+    return calls.cause_of(tree, tree.root, reading, synced_at)
 
 
 def _committed_key(objects: GitObjects, commit: str, path: str) -> str:

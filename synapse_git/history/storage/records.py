@@ -13,6 +13,9 @@ from synapse_git.history.storage.file_owners import Ownership
 
 # The reason of an entry for work that was lost from the stash. Whoever dropped it has not changed the file.
 STASH_DROP = "git stash drop"
+# The same for the person's lines that were lost from a commit, into which an agent had put them in that turn.
+COMMIT_REWRITE = "a rewrite of commits"
+LOST_IN_GIT = (STASH_DROP, COMMIT_REWRITE)
 # The entries of one undo have this as their call, followed by the id of the undo.
 UNDO_CALL = "undo-"
 
@@ -148,10 +151,21 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         """Those whose work this change lost. If there are none, it is no loss."""
         if self.is_disposable or self.undone:
             return NOBODY
-        return frozenset(owner for hunk in self.lost for owner in hunk.owners if hunk.size and self._hurts(owner))
+        hurt = {owner for hunk in self.lost for owner in hunk.owners if hunk.size and self._hurts(owner)}
+        return frozenset(map(self._who_misses, hurt))
+
+    def _who_misses(self, owner: Writer) -> Writer:
+        """If an agent discards what may be its own change, only the person can miss that."""
+        if owner.is_doubtful and owner.has_same_actor(self.writer):
+            return PERSON
+        return owner
 
     def _hurts(self, owner: Writer) -> bool:
         if owner.how == "git" or (self.ignored and owner.is_guess):
+            return False
+        if owner.is_doubtful and not self.writer.agents:
+            return False
+        if self.writer.is_doubtful and owner.agents == self.writer.agents:
             return False
         if not owner.overlaps(self.writer):
             return True
@@ -165,7 +179,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     def displaced(self) -> Writers:
         """The agents whose work another writer has put into the stash."""
         owners = (owner for hunk in self.stashed for owner in hunk.owners if hunk.size)
-        return frozenset(owner for owner in owners if owner.agents and not owner.overlaps(self.writer))
+        agents = (owner for owner in owners if owner.agents and not owner.is_doubtful)
+        return frozenset(owner for owner in agents if not owner.has_same_actor(self.writer))
 
     @property
     def is_open(self) -> bool:

@@ -12,7 +12,7 @@ CLONE = "git clone -q . inner"
 
 @pytest.fixture
 def here(here, monkeypatch):
-    for module in ("reading", "drafts"):
+    for module in ("checkout.reading", "drafts"):
         monkeypatch.setattr(f"synapse_git.history.recording.{module}.HISTORY_MAX_FILE_BYTES", LIMIT)
     here.sh("printf 'vendor\\nbuild\\n*.log\\n' >.git/info/exclude")
     return here

@@ -7,15 +7,13 @@ import pytest
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import OVER, AgentSession
-from synapse_git.history.attribution.file_writers import Call
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording.calls import Calls
 
 BASE = "first\nsecond\nthird\n"
 
 
 def begin_call(here):
-    Calls(here.driver.store).put(Call("one", "ana", time.time(), "a command"))
+    here.call_began = time.time()
 
 
 def start_session(name):

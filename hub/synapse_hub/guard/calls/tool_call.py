@@ -141,7 +141,7 @@ class ToolCall:
                 if more := [here for here in reach.places if here not in places]:
                     self._sync(more, intent)
                 self._open(
-                    run, [*places, *more], replace(intent, changes=[*intent.changes, *reach.unstashed]), synced_at
+                    run, [*places, *more], replace(intent, stashes=reach.stashes, unstashed=reach.unstashed), synced_at
                 )
         self._forget_branch_tips()
         self._branch_tips = stages.moved_branches.before([*places, *reach.places], intent, asked=bool(running.reasons))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NamedTuple, TypeAlias
 
@@ -28,8 +28,9 @@ class Owner:
 
     ``inherited``: a session left it that had ended when this one began. ``sibling``: the agent is a subagent, and an
     earlier one has written it. ``background``: this agent's background job may have written it, or the person saved it.
-    ``either``: it was written while its command and another ran. ``git``: only Git wrote it. ``person``: the person's,
-    or that of a session which ran beside this one and has ended. ``agent``: it belongs to the live agent ``name``.
+    ``either``: it was written while its command and another ran, or it is doubtful. ``git``: only Git wrote it.
+    ``person``: the person's, or that of a session which ran beside this one and has ended.
+    ``agent``: it belongs to the live agent ``name``.
 
     ``guess``: if the writer is only a guess that this agent may correct, its name for `adopt`.
     ``ended``: the ended session whose work counts as the person's. It only changes the words of a verdict.
@@ -53,6 +54,8 @@ def owner_of(writer: Writer, agent: str, sessions: Sessions) -> Owner:
     guess = " or ".join(sessions_of(writer.agents)) if others and (writer.is_guess or writer.is_uncertain) else ""
     if writer.how == "git":
         return Owner("git")
+    if writer.is_doubtful:
+        return _doubtful_owner(writer, others, sessions)
     if not writer.may_be(agent):
         if sessions.is_left_over(writer.agents, agent):
             return Owner("inherited", " or ".join(sessions_of(writer.agents)))
@@ -65,6 +68,14 @@ def owner_of(writer: Writer, agent: str, sessions: Sessions) -> Owner:
     if writer.is_by_a_sibling_of(agent):
         return Owner("sibling", writer.subagent)
     return Owner("background") if writer.how == "background" else OWN
+
+
+def _doubtful_owner(writer: Writer, others: Sequence[str], sessions: Sessions) -> Owner:
+    """It may be the person's, so it is never an agent's own or left over. ``others``: the other agents among it."""
+    live = [name for name in others if sessions.is_live(name)]
+    if live and len(others) == len(writer.agents):
+        return Owner("agent", live[0])
+    return Owner("either")
 
 
 class Place(NamedTuple):

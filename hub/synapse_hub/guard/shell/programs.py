@@ -1,6 +1,6 @@
 """Which files a program may write besides those that the parser has found.
 
-A person's save during a command is taken for the agent's unless the command cannot have written that file. So the
+A person's save during a command may be the agent's change, unless the command cannot have written that file. So the
 programs that read, wait or test are listed here, and every other one may write anything.
 """
 
@@ -80,7 +80,7 @@ _FILE_FORMATTERS = _names("autopep8 biome black clang-format eslint gofmt isort 
 _PLAIN_WORDS = _names("check format lint -a -i -q -w --fix --in-place --quiet --silent --unsafe-fixes --write")
 _FIXING = re.compile(r"-[uwaA]|--(fix|write|update|apply|bless|auto-?correct|(inline-)?snapshot|force-regen|accept).*")
 _INTERPRETER = re.compile(r"(python|pypy|node|ruby|php|bash|sh|zsh)[\d.]*")
-_TASK_RUNNERS = _names(
+TASK_RUNNERS = _names(
     "bazel bun cargo composer deno dotnet flutter go gradle gradlew just make manage.py mix mvn mvnw npm nx pnpm rails "
     "rake ruff sbt swift task turbo yarn zig"
 )
@@ -109,6 +109,11 @@ def formatted_files(command: Command) -> list[str]:
         return []
     paths = [joined(command.directory, word) for word in command.words[1:] if word and word not in _PLAIN_WORDS]
     return paths if all(os.path.isabs(path) and os.path.isfile(path) for path in paths) else []
+
+
+def is_fixing_checker(command: Command) -> bool:
+    """Is it a linter or a test runner with an option that makes it write, such as ``rubocop -a`` or ``jest -u``?"""
+    return command.program in _CHECKERS and any(_FIXING.fullmatch(word or "") for word in command.words)
 
 
 def only_reads(command: Command) -> bool:
@@ -180,7 +185,7 @@ def _only_checks(words: list[Word]) -> bool:
         return given.has("test", "check") or (runs_script and _only_checks(given.operands))
     if program in _CHECKERS or (program in _FORMATTERS and not _CHECK_OPTIONS.isdisjoint(words)):
         return True
-    if program not in _TASK_RUNNERS:
+    if program not in TASK_RUNNERS:
         return _is_check_task(program)
     tasks = [word for word in arguments(words[1:], _RUNNER_VALUED).operands if word not in ("run", "run-script")]
     if program in ("make", "gradle", "gradlew", "mvn", "mvnw"):  # these run every target

@@ -53,6 +53,8 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
         return PERSON if request.receiver == YOU else Writer((request.receiver,))
     if owner.how == "git" or not owner.agents:
         return None
+    if owner.is_doubtful:  # only the person can tell that it is not theirs
+        return None
     if sessions.is_left_over(owner.agents, request.actor):
         return Writer((request.actor,), inherited=_ADOPTED)
     if owner.is_uncertain or (owner.is_guess and not any(_is_working(sessions, name) for name in owner.agents)):

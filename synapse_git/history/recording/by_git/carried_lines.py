@@ -82,7 +82,7 @@ def _is_of_this_turn(store: Store, departure: Stored, hunk: Undone) -> bool:
 
 def _may_be_one_move(departure: Entry, arrival: Entry, changed_since: float) -> bool:
     """``changed_since``: when the other file was written. A new worktree is recorded only some time after that."""
-    if not departure.writer.overlaps(arrival.writer):
+    if not departure.writer.has_same_actor(arrival.writer):
         # What a call has written in a worktree that it has just made may count as the person's.
         is_same_moment = abs(departure.at - changed_since) < _SAME_COMMAND_S
         return not arrival.writer.agents and arrival.is_from_head and is_same_moment

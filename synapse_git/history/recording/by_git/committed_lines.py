@@ -63,8 +63,10 @@ def record(store: Store, path: str, base: str, before: Owned, after: Owned | Non
     earlier = _read(store, path)
     if not earlier and not any(owner.agents for owner in before.owners):
         return  # unknown lines are the person's anyway
-    hunks = tuple(_hunks(before.lines or (), (after and after.lines) or ()))
-    committed = Committed(time.time(), base, hunks, before.whole - after.whole if after else before.whole)
+    hunks = _hunks(before.lines or (), (after and after.lines) or ())
+    whole = before.whole - after.whole if after else before.whole
+    # A rebase passes each commit through the files. Its lines stay with those who first committed them.
+    committed = Committed(time.time(), base, tuple(hunk for hunk in hunks if _typists(hunk.owners)), _typists(whole))
     if committed.owners:
         store.put_fact(_KIND, _key(path), msgspec.msgpack.encode([committed, *_within_limits(earlier)]))
 
@@ -74,6 +76,10 @@ def since(store: Store, path: str, base: str) -> list[Committed]:
     commits = _read(store, path)
     # A missing file is no one version: it may have been created and deleted again.
     return [*takewhile(lambda commit: not base or commit.base != base, commits)]
+
+
+def _typists(writers: Writers) -> Writers:
+    return frozenset(writer for writer in writers if writer.how != "git")
 
 
 def _hunks(before: Sequence[Line], after: Sequence[Line]) -> Iterator[_Hunk]:

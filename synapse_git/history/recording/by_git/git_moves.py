@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import is_significant, with_ends
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
-from synapse_git.history.lines.writers import Writer
+from synapse_git.history.lines.writers import CallKind, Writer
 from synapse_git.history.recording.checkout.head_path import HeadPath
 from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.recording.checkout.stashes import Stashes
@@ -37,6 +37,8 @@ class GitMoves:
     def entries(self, draft: Draft, entry: Entry) -> list[Entry]:
         """What to store for ``entry``, oldest first."""
         move = self._move(draft, entry)
+        if _is_only_gits(draft) and not entry.ignored:
+            return [replace(entry, moved=move or "head")]
         if not move:
             return [entry]
         moved = replace(entry, moved=move)
@@ -123,6 +125,14 @@ def with_typed_part(blobs: Blobs, moved: Entry, writer: Writer, lines: Sequence[
     typed = Entry(moved.at, writer, moved.call, moved.reason, moved.branch, copy, moved.after, at_head=moved.at_head)
     owners = line_owners.owners(lines) - FRESH
     return [replace(moved, after=copy), replace(typed, owners=owners)]
+
+
+def _is_only_gits(draft: Draft) -> bool:
+    """A pop still brings into the turn what the agent wrote and stashed in one earlier call."""
+    cause = draft.cause
+    if cause.kind is not CallKind.ONLY_GIT or draft.stashed_unseen:
+        return False
+    return draft.changed and not cause.writer.is_doubtful
 
 
 def _has_typed_change(lines: Sequence[Line]) -> bool:

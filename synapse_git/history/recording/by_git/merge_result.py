@@ -11,7 +11,7 @@ from synapse_git.base import files
 from synapse_git.history.lines.writers import Cause
 from synapse_git.history.recording.checkout.reading import Reading, has_content
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.repo import refs
+from synapse_git.repo import refs, uncommitted
 
 _STOPPED = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "REBASE_HEAD")
 _MAX_MESSAGE_BYTES = 1 << 20
@@ -49,6 +49,18 @@ class MergeResult(NamedTuple):
             if has_content(result, reading.stored) if result else not reading.mode and bool(reading.base):
                 return cause._replace(writer=replace(cause.writer, how="git"), divide=None)
         return cause
+
+    def written_since(self, at: float, head: str) -> str:
+        """The one of ``trees`` that Git wrote into the files, '' if it did so before that Unix time."""
+        messages = (f"{self.checkout.git_dir}/{name}" for name in ("MERGE_MSG", "SQUASH_MSG"))
+        if max(map(files.written_at, messages)) < at:
+            return ""
+        if len(self.trees) == 1:
+            return self.trees[0]
+        # After a squash that could fast-forward, AUTO_MERGE is left over from an earlier merge.
+        merged, squashed = self.trees
+        has_diverged = uncommitted.ask(self.checkout.root, ["rev-list", "-1", head, f"^{squashed}", "--"])
+        return merged if has_diverged else squashed
 
 
 def _squashed_commit(checkout: WorkingTree) -> str:

@@ -21,11 +21,10 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Undone
-from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Writer, Writers
 from synapse_git.history.recording.by_git import committed_lines
-from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.checkout.head_path import HeadPath
-from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.history.recording.checkout.reading import has_content, may_be_from_git
 from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Commit, Stash, Stashes
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft
@@ -57,10 +56,12 @@ class GitReturns:
         """Call it after `Returns.follow`, which knows the owners of what was stashed while the history ran."""
         if draft.reading.clean or draft.reading.ignored or draft.cause.writer.how == "git":
             return
-        if not self._follow_reset(draft) and draft.changed and draft.cause.writer.agents:
-            self._follow_stash(draft)
+        if self._follow_reset(draft) or not draft.changed:
+            return
+        self._follow_stash(draft)
+        if draft.cause.writer.agents:
             self._follow_new_base(draft)
-            if draft.unstashed:
+            if draft.unstashed or draft.unparked:
                 _credit_git_for_others(draft)
 
     def note_committed(self, draft: Draft, state: FileState | None) -> None:
@@ -137,7 +138,7 @@ class GitReturns:
     # ---- the stash ----
 
     def _follow_stash(self, draft: Draft) -> None:
-        if not draft.reading.base and _has_only_new_layout(draft):
+        if not self._may_have_popped(draft) or (not draft.reading.base and _has_only_new_layout(draft)):
             return
         added, removed = _fresh(draft)
         for stash, base, stashed in self._stashed_versions(draft):
@@ -147,11 +148,22 @@ class GitReturns:
             change = _hunk(NOBODY, added, removed) if is_whole else self._change(base, stashed)
             is_applied = is_whole or (change.size and _contains(added, removed, change))
             # A newer entry holds only lines that the history knows, and those that the call itself has written.
-            if is_applied and stash.seen < (began := self._call_began(draft)):
+            if is_applied and stash.seen < (began := draft.cause.began or draft.reading.changed_at):
                 since = began if draft.reading.mode else stash.seen  # the time of a deletion is not known
                 if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=since):
                     self._give_to_maker(draft, stash, change, is_whole=is_whole)
                 return
+
+    def _may_have_popped(self, draft: Draft) -> bool:
+        """The person's lines go to an agent only if Git has written them."""
+        if not self._stashes.recent():
+            return False
+        if draft.cause.writer.agents:
+            return draft.cause.kind is not CallKind.TYPES
+        is_new_file = not (draft.reading.base or draft.reading.old)  # Git restores those without the index
+        if draft.cause.restores or not (is_new_file or self._tree.index_was_written(since=draft.reading.changed_at)):
+            return False
+        return may_be_from_git(draft.reading, self._tree.objects)
 
     def _stashed_versions(self, draft: Draft) -> Iterator[tuple[Stash, TreeEntry | None, TreeEntry | None]]:
         """Each stash entry, with the file before and after its change. The entry may have it under another name."""
@@ -187,14 +199,6 @@ class GitReturns:
     def _is_of_this_turn(self, stash: Stash, agent: str) -> bool:
         turn = turns.newest(self._store, agent)
         return turn is not None and turn.start <= stash.seen
-
-    def _call_began(self, draft: Draft) -> float:
-        calls = self._calls.open(lambda call: call.agent in draft.cause.writer.agents)
-        return max((call.began for call in calls), default=draft.reading.changed_at)
-
-    @cached_property
-    def _calls(self) -> Calls:
-        return Calls(self._store)
 
     # ---- versions and writers ----
 

@@ -19,7 +19,7 @@ from synapse_git.history.storage import selection
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState, Stamp
 from synapse_git.repo import checkout, refs, uncommitted
-from synapse_git.repo.git_objects import GITLINK, TreeEntry
+from synapse_git.repo.git_objects import GITLINK, GitObjects, TreeEntry
 
 # One pass reads this much of files that are new to the history. The rest is due at the next one.
 _MAX_NEW_BYTES = 16 << 20
@@ -327,6 +327,20 @@ def _read_regular(one: Reading, full: str) -> None:
 
 def has_content(entry: TreeEntry, content: bytes | None) -> bool:
     return content is not None and entry.id == _git_id(content, like=entry.id)
+
+
+def may_be_from_git(reading: Reading, objects: GitObjects) -> bool:
+    """Can a checkout, merge or pop have left the file like this? Git stores a version before it writes it."""
+    content = reading.stored
+    if reading.clean or content is None or reading.mode == GITLINK:
+        return True
+    if b"\n>>>>>>> " in (reading.raw or b""):  # `checkout --merge` does not store its conflict
+        return True
+    if reading.base:
+        names = [_git_id(content, like=reading.base.id)]
+    else:
+        names = [blob_id(content, "sha1"), blob_id(content, "sha256")]
+    return any(found is not None for found in objects.read_all(names, HISTORY_MAX_FILE_BYTES).values())
 
 
 def _git_id(content: bytes, like: str) -> str:

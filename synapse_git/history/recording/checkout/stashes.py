@@ -6,7 +6,9 @@ import re
 import time
 from typing import NamedTuple
 
+from synapse_git.base import repo_paths
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.repo import uncommitted
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 MAX_STASHES = 20
@@ -35,6 +37,15 @@ def read_commit(objects: GitObjects, commit: str) -> Commit | None:
     date = re.search(rb"(?m)^committer .* (\d+) \S+$", header)
     first, _, third, *_ = *parents, "", "", ""
     return Commit(commit, float(date[1]) if date else 0.0, first, third)
+
+
+def changed_paths(tree: WorkingTree, commit: Commit) -> list[str]:
+    """The files that ``commit`` changes, with the untracked ones of a stash entry. Raises: CheckoutError."""
+    paths = tree.between(commit.parent, commit.id)
+    if commit.untracked:
+        listed = uncommitted.ask(tree.root, ["ls-tree", "-r", "-z", "--name-only", commit.untracked])
+        paths += map(repo_paths.from_bytes, listed.split(b"\0")[:-1])
+    return paths
 
 
 class Stash(NamedTuple):
@@ -66,6 +77,10 @@ class Stashes:
     def recent(self) -> list[Stash]:
         """The dropped ones first, then the newest."""
         return list(self._known.values())
+
+    def dropped_since(self, at: float) -> list[str]:
+        """The ids of the `recent` entries that were first missed after that Unix time."""
+        return [name for name, missed_at in self._dropped_at.items() if missed_at > at and name in self._known]
 
     def _read(self, name: str, now: float) -> Stash | None:
         commit = read_commit(self._tree.objects, name)

@@ -124,6 +124,9 @@ class WorkingTree:
                 found.append(files.read(f"{self.git_dir}/{directory}/autostash", 100).decode("latin-1").strip())
         return [*filter(_COMMIT_ID.fullmatch, found), *refs.stash(self.common_dir)]
 
+    def is_rebasing(self) -> bool:
+        return any(os.path.isdir(f"{self.git_dir}/{directory}") for directory in ("rebase-merge", "rebase-apply"))
+
     def index_was_written(self, *, since: float) -> bool:
         """Has Git written the index since that Unix time, or is it about to? It does at each checkout of a file."""
         index = f"{self.git_dir}/index"

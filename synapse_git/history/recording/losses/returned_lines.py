@@ -16,7 +16,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Undone
-from synapse_git.history.lines.writers import NOBODY
+from synapse_git.history.lines.writers import NOBODY, CallKind, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.recording.drafts import Draft, recorded_content
 from synapse_git.history.recording.losses import pending_recoveries
@@ -93,7 +93,9 @@ class Returns:
         is_put_back = any(one.path == draft.path and _has_content(draft, one.entry.before) for one in earlier)
         for stored in earlier:
             stored = self.reduced.get(stored.id, stored)
-            if stored.path != draft.path and (is_put_back or not stored.entry.writer.overlaps(draft.cause.writer)):
+            if stored.path != draft.path and (
+                is_put_back or not stored.entry.writer.has_same_actor(draft.cause.writer)
+            ):
                 continue  # the same line by chance: only who has cut it can paste it
             if stored.status:
                 self._follow(draft, stored, added, removed if stored.path == draft.path else Counter())
@@ -113,7 +115,7 @@ class Returns:
             for stored in steps:
                 self._follow(draft, stored, added, removed)
             draft.returned += steps[0].entry.lost
-            draft.popped |= bool(steps[0].entry.victims)
+            draft.popped |= bool(steps[0].entry.victims) or _has_others_lines(steps[0].entry.lost, draft.cause.writer)
             if steps[0].path != draft.path and steps[0].entry.victims:
                 # The loss of a renamed file has no record of the lines that its edits had replaced.
                 draft.returned.append(Undone(steps[0].entry.victims, removed=(file_owners.EXISTS,)))
@@ -150,7 +152,7 @@ class Returns:
         if put_back:
             back = [*entry.lost, *entry.stashed]
             self.reduced[stored.id] = stored._replace(status=Status.CLOSED)
-        elif _is_a_return(back, added, removed):
+        elif _is_a_return(back, added, removed) or (back and entry.stash in draft.cause.stashes):
             rest = replace(entry, lost=tuple(lost.missing), stashed=tuple(stashed.missing))
             is_open = any(hunk.size for hunk in (*rest.lost, *rest.stashed))
             self.reduced[stored.id] = stored._replace(entry=rest, status=stored.status if is_open else Status.CLOSED)
@@ -158,7 +160,10 @@ class Returns:
             return
         if not (put_back or entry.stashed or entry.victims) or self._is_typed(draft, stored, back):
             return
-        is_repair = bool(entry.victims) and stored.path == draft.path and not draft.cause.exact
+        is_for_others = bool(entry.victims) or (
+            bool(draft.cause.writer.agents) and _has_others_lines(back, draft.cause.writer)
+        )
+        is_repair = is_for_others and stored.path == draft.path and not draft.cause.exact
         draft.popped |= bool(entry.stashed) or is_repair
         # A pass may see the file between a stash and its pop, and the stash entry no longer.
         if is_repair and entry.call and entry.call == draft.cause.call and not self.reduced[stored.id].status:
@@ -179,11 +184,11 @@ class Returns:
         entry, writer = stored.entry, draft.cause.writer
         if not draft.reading.mode and not entry.stashed and not draft.cause.restores:
             # Deleting the file again is a repair only if the same agent had restored it.
-            return bool(writer.agents and entry.victims) and not writer.overlaps(entry.writer)
-        if not _may_be_typed(draft):
-            return False
+            return bool(writer.agents and entry.victims) and not writer.has_same_actor(entry.writer)
         if entry.stashed:
             return is_typed_over_stash(self._tree, draft, back, since=entry.at)
+        if not _may_be_typed(draft) or (draft.cause.kind is CallKind.RESTORES and not draft.cause.quoted):
+            return False
         is_one_line, was_deleted = _is_one_line(back), not entry.after.mode
         if was_deleted and draft.reading.base:  # nobody types a committed file again
             return False
@@ -193,7 +198,7 @@ class Returns:
             return is_spelled_out or is_one_line or not (writer.agents or was_deleted)
         # The person's commit hooks put back what they have set aside before that is reported.
         is_at_once = stored.status is Status.UNREPORTED or stored.path != draft.path
-        if writer.overlaps(entry.writer) and (writer.agents or is_at_once):
+        if writer.has_same_actor(entry.writer) and (writer.agents or is_at_once):
             return False
         return is_spelled_out or (is_one_line and not was_deleted)
 
@@ -227,14 +232,24 @@ class Returns:
 
 
 def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone], *, since: float) -> bool:
-    """Has the writer typed a ``change`` that a stash entry has too? Git would have written the index ``since`` then."""
-    if draft.cause.exact:
+    """Has the writer typed a ``change`` that a stash entry has too?
+
+    The kind of call tells. For the person and unknown programs, Git would have written the index ``since`` then.
+    """
+    cause = draft.cause
+    if cause.exact or cause.kind is CallKind.TYPES:
         return True
+    if cause.kind is not CallKind.UNKNOWN:
+        return False
     if not _may_be_typed(draft) or not draft.reading.base:  # Git restores untracked files without the index
         return False
-    # `git apply` and `git restore` can delete a file without writing the index.
-    is_by_hand = _is_one_line(change) if draft.reading.mode else not draft.cause.reason.startswith("git ")
+    # A patch or an editor's undo brings several lines back without the index.
+    is_by_hand = cause.quoted or not draft.reading.mode or _is_one_line(change)
     return is_by_hand and not tree.index_was_written(since=min(since, draft.reading.changed_at))
+
+
+def _has_others_lines(hunks: Sequence[Undone], writer: Writer) -> bool:
+    return any(not owner.overlaps(writer) for hunk in hunks if hunk.size for owner in hunk.owners)
 
 
 def _taken_again(draft: Draft) -> list[Undone]:

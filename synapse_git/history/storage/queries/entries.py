@@ -113,6 +113,13 @@ class EntryQueries(Connection):
         where, name = "path = ? AND worktree = ? AND id < ?", repo_paths.to_bytes(stored.path)
         return next(iter(self._entries_where(where, name, stored.worktree, stored.id, limit=1)), None)
 
+    def first_entry_since(self, stored: Stored, at: float) -> Stored:
+        """The first change of the same file since that time. At the latest it is ``stored``."""
+        first = stored
+        while (earlier := self.entry_before(first)) and earlier.entry.at >= at:
+            first = earlier
+        return first
+
     def had_content(self, worktree: int, path: str, blob: str) -> bool:
         """Did a recorded change leave the file with this content?"""
         where = "path = ? AND worktree = ? AND blob = ?"

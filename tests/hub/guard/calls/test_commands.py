@@ -706,7 +706,7 @@ def test_a_command_that_was_declined_has_written_nothing(box: Box, repo: Path) -
 def test_a_command_writes_nothing_while_it_waits_for_permission(box: Box, repo: Path) -> None:
     """Claude Code says for how long it ran in the end."""
     agent = SimulatedAgent(box, repo)
-    assert agent.begin_command("make").text == FREE
+    assert agent.begin_command("make generate").text == FREE
     until_files_are_newer(box)
     box.write("docs/guide.md", cwd=repo)
     time.sleep(2.1)  # a hook may come two seconds after its tool

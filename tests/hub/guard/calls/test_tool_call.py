@@ -68,11 +68,11 @@ def test_a_discard_leaves_the_claim_of_an_edit_that_is_under_way(box, codex):
 
 def test_calls_without_ids_are_told_apart_by_their_input(box, codex):
     session = codex("one")
-    quick, slow = (begin_bash(session, command, tool_use_id="") for command in ("make quick", "make slow"))
+    quick, slow = (begin_bash(session, command, tool_use_id="") for command in ("make gen-quick", "make gen-slow"))
     assert quick.refusal == slow.refusal == ""
     session.end(quick)
     box.write("src/a.py", "by the slow one\n")
-    session.end(slow, tool_input={"command": "wrapped by another hook; make slow"})
+    session.end(slow, tool_input={"command": "wrapped by another hook; make gen-slow"})
     box.write("src/b.py", "by hand\n")
     assert "by the slow one" in changed_by(box, "codex-1")
     assert "by hand" not in changed_by(box, "codex-1")

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks import given_answers, whole_writes
 from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
@@ -28,17 +29,19 @@ from synapse_hub.guard.rules.enforcement import enforce
 from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.approvals import Approval
-from synapse_hub.guard.shell.effects import TakesStash, Unknown, Writes
+from synapse_hub.guard.shell.effects import Discards, TakesStash, Unknown, Writes
 
 
 class Reach(NamedTuple):
     """``places``: where the call may write; ``unstashed``: the absolute paths that it brings back from the stash.
 
+    ``stashes``: the ids of those stash entries.
     ``kept_edits``: the person's, if the call needs a yes only for a switch or a stash that keeps them.
     """
 
     places: list[Checkout]
     unstashed: list[str]
+    stashes: list[str]
     kept_edits: Edits | None
 
 
@@ -77,7 +80,8 @@ class CallChecks:
             raise
         staging_notes.note_staged(scene, git_steps)
         places = dict.fromkeys(here for here, _ in (*git_steps, *scene.touched.values()))
-        return Reach([*places], _unstashed(git_steps), kept_edits)
+        stashes = _applied_stashes(git_steps)
+        return Reach([*places], _unstashed(stashes), [entry for _, entry in stashes], kept_edits)
 
     def _edit_findings(self, scene: Scene, intent: Intent, arguments: object) -> list[Finding]:
         """What stands against the files that a tool or a patch names. ``arguments``: None without a history."""
@@ -169,7 +173,21 @@ def _with_doubts(verdict: Verdict, doubted: Collection[str]) -> Verdict:
     return replace(verdict, text=f"{verdict.text}\n{doubt}")
 
 
-def _unstashed(steps: GitSteps) -> list[str]:
-    taken = ((here, effect) for here, step in steps for effect in step.effects if isinstance(effect, TakesStash))
-    applied = [(here, effect.entry) for here, effect in taken if effect.verb in ("pop", "apply")]
+def _applied_stashes(steps: GitSteps) -> list[tuple[Checkout, str]]:
+    """The existing stash entries that the steps apply. After a ``git stash`` of its own, a line means that entry."""
+    applied = []
+    pushes = 0
+    for here, step in steps:
+        for effect in step.effects:
+            match effect:
+                case Discards(source="stash") if step.name.startswith("git stash"):
+                    pushes += 1
+                case TakesStash(verb="pop" | "apply") if pushes:
+                    pushes -= 1
+                case TakesStash(verb="pop" | "apply") if entry := git.commit_id(here.root, effect.entry):
+                    applied.append((here, entry))
+    return applied
+
+
+def _unstashed(applied: Sequence[tuple[Checkout, str]]) -> list[str]:
     return [f"{here.root}/{path}" for here, entry in applied for path in stash_states.stashed_files(here, entry)]

@@ -28,6 +28,7 @@ class Intent:
     ``edits``: the files that a tool or a patch changes, which it names relative to ``edit_directory``.
     ``changes``: those that ``commands`` say they change. ``writes``: what else it may change.
     ``discards``: it may take work away. ``background``: something may go on after it.
+    ``stashes``: the ids of the stash entries that it applies, and ``unstashed`` their files. The checks find both.
     """
 
     reason: str
@@ -39,6 +40,8 @@ class Intent:
     writes: Writes = "nothing"
     discards: bool = False
     background: bool = False
+    stashes: Sequence[str] = ()
+    unstashed: Sequence[str] = ()
 
     @property
     def is_edit(self) -> bool:

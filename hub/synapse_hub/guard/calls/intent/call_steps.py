@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from synapse_git.base import layout
 from synapse_git.base.files import open_file
 from synapse_git.history.attribution import words
-from synapse_git.history.attribution.writing_steps import Kind, Reach, Scope, WritingStep
-from synapse_hub.guard.calls.intent import script_text
+from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, Scope, WritingStep
+from synapse_hub.guard.calls.intent import purposes, script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.shell import installers, programs
@@ -86,7 +86,7 @@ class _StepReader:
                     yield from self._of_program(command)
                 case "untracked":
                     scope = self._around.scope(command, _operands(command))
-                    yield WritingStep(Kind.PROGRAM, Reach.UNTRACKED, scope=scope)
+                    yield replace(_checking_step(command), scope=scope)
 
     def _placed(
         self, step: WritingStep, command: Command, paths: Sequence[str] = (), *, finds_files: bool = False
@@ -115,17 +115,18 @@ class _StepReader:
             yield self._placed(WritingStep(Kind.SCRIPT, Reach.SEARCHED, text), command)
         elif command.program == "patch" or programs.git_verb(command) == "apply":
             yield from self._of_patch(command)
-        elif script := _inline_script(command, self._input(command)):
+        elif script := inline_script(command, self._input(command)):
             yield from self._of_script(script, command, is_inline=True)
-        elif script := self._file_text(command.directory, _script_file(command)):
+        elif not _is_task_runner(command) and (script := self._file_text(command.directory, _script_file(command))):
             yield from self._of_script(script, command, is_inline=False)
         elif command.program in ("git", "synapse-git"):  # a commit's message is in no file
-            yield self._placed(WritingStep(Kind.PROGRAM, Reach.UNKNOWN), command, _restored(command))
+            yield self._placed(_program_step(command), command, _restored(command))
         elif formatted := programs.formatted_files(command):
             yield self._placed(WritingStep(Kind.PROGRAM, Reach.NAMED), command, formatted)
         else:
             reach = Reach.INSTALLED if installers.is_install(command) else Reach.UNKNOWN
-            yield self._placed(WritingStep(Kind.PROGRAM, reach, self._hashed("\n".join(given))), command, given)
+            step = replace(_program_step(command), reach=reach, text=self._hashed("\n".join(given)))
+            yield self._placed(step, command, given)
 
     def _of_patch(self, command: Command) -> Iterator[WritingStep]:
         given = _arguments(command)
@@ -144,7 +145,7 @@ class _StepReader:
         if is_inline and script_text.only_prints(script):
             return
         if (is_inline or _is_scratch_file(command)) and script_text.is_probe(script):
-            yield self._placed(WritingStep(Kind.PROGRAM, Reach.UNTRACKED), command)
+            yield self._placed(_checking_step(command), command)
             return
         given = [word for word in _arguments(command) if word != script]
         code = script_text.code_of(script)
@@ -192,6 +193,26 @@ class _StepReader:
         return words.hashed(words.split(text.encode(errors="replace")))
 
 
+def _checking_step(command: Command) -> WritingStep:
+    return WritingStep(Kind.PROGRAM, Reach.UNTRACKED, purpose=Purpose.RUNS, name=purposes.name_of(command))
+
+
+def _program_step(command: Command) -> WritingStep:
+    is_unread_script = _runs_scripts(command) and _script_file(command) and not _is_task_runner(command)
+    purpose = Purpose.WRITES if is_unread_script else purposes.of(command)
+    return WritingStep(Kind.PROGRAM, Reach.UNKNOWN, purpose=purpose, name=purposes.name_of(command))
+
+
+def _runs_scripts(command: Command) -> bool:
+    return bool(_INTERPRETER.fullmatch(command.program)) or command.program in SHELLS
+
+
+def _is_task_runner(command: Command) -> bool:
+    """Such as ``./gradlew build`` or ``bun run build``. Its task says what it does, and its script does not."""
+    script = os.path.basename(_script_file(command))
+    return script in programs.TASK_RUNNERS or (command.program in programs.TASK_RUNNERS and "." not in script)
+
+
 def _processed_texts(commands: Sequence[Command]) -> set[str]:
     """The arguments and inputs of the programs that compute their output, such as ``sed`` in ``sed … a >b``."""
     texts: set[str] = set()
@@ -210,7 +231,7 @@ def _operands(command: Command) -> list[str]:
     return [word.partition("=")[2] if word.startswith("-") else word for word in _arguments(command)]
 
 
-def _inline_script(command: Command, standard_input: str) -> str:
+def inline_script(command: Command, standard_input: str) -> str:
     """The script that an interpreter gets as an argument or on its standard input."""
     if not _INTERPRETER.fullmatch(command.program):
         return ""
@@ -221,7 +242,7 @@ def _inline_script(command: Command, standard_input: str) -> str:
 
 def _script_file(command: Command) -> str:
     """The file that an interpreter or a shell runs, or a program that is started by a relative path."""
-    if _INTERPRETER.fullmatch(command.program) or command.program in SHELLS:
+    if _runs_scripts(command):
         given = arguments(command.words[1:], _INTERPRETER_VALUED * (command.program not in SHELLS), leading=True)
         return "" if "m" in given.options else next(iter(given.operands), "") or ""
     program = command.words[0] or "" if command.words else ""

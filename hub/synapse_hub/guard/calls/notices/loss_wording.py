@@ -13,6 +13,7 @@ from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.storage import location
+from synapse_git.history.storage.records import COMMIT_REWRITE
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.guard.rules.scene import Guard
@@ -77,9 +78,15 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
             return f"{who} has taken away your uncommitted work in {loss.files()}{how}. {way}"
         case "caused":
             whose = " and ".join(name or "the user" for name in notice.owners)
-            what = f"This call took away uncommitted work of {whose}: {loss.files()}."
+            actor = "Your last turn" if loss.reason == COMMIT_REWRITE else "This call"
+            what = f"{actor} took away uncommitted work of {whose}: {loss.files()}."
             if notice.restored:
                 return f"{what} {_PUT_BACK}"
+            if loss.writer.is_doubtful and not any(notice.owners):
+                return (
+                    f"Uncommitted work of the user went from {loss.files()} during this call. The user may have "
+                    f"removed it, so ask first, unless the call did. {_way_back(store, notice.common_dir, loss)}"
+                )
             remedy = "undo that" if loss.kept else "tell the user"
             return f"{what} Unless you were asked to discard it, {remedy}. {_way_back(store, notice.common_dir, loss)}"
         case _:

@@ -12,6 +12,7 @@ from synapse_git.base import repo_paths
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.recording.by_git import carried_lines
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.intent import call_kinds
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent.call_steps import steps_of
@@ -60,12 +61,14 @@ class HistoryRecord:
             self._agent,
             time.time(),
             intent.reason,
-            _stored(intent.named),
+            _stored([*intent.named, *intent.unstashed]),
             intent.writes,
             event.exact and intent.is_edit,
             synced=synced_at,
             steps=steps,
             scope=around.whole(steps),
+            kind=call_kinds.of(intent),
+            stashes=tuple(intent.stashes),
         )
         for _, earlier in self._calls():  # the same input twice at once, without ids
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))

@@ -50,13 +50,13 @@ def test_a_worktree_is_no_part_of_the_checkout_around_it(box, repo, inner):
     "command",
     [
         "cd .claude/worktrees/one && sh -e ../../../../generate.sh",
-        "make -s -C .claude/worktrees/one -f ../../../../Makefile",
+        "make -s -C .claude/worktrees/one -f ../../../../Makefile generate",
         APPEND.replace("src/", ".claude/worktrees/one/src/"),
     ],
 )
 def test_a_call_is_the_writer_in_a_worktree_that_it_names(box, repo, inner, command):
     box.write("generate.sh", "seq 3 | tee -a src/a.py\n", cwd=repo.parent)
-    box.write("Makefile", "all:\n\tseq 3 >>src/a.py\n", cwd=repo.parent)
+    box.write("Makefile", "generate:\n\tseq 3 >>src/a.py\n", cwd=repo.parent)
     agent = SimulatedAgent.started(box, repo)
     agent.run(command)
     assert writers(box, inner) == [agent.name]

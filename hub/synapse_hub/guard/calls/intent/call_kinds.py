@@ -1,0 +1,68 @@
+"""Tell the recorder what kind of call runs, so that it need not infer a pop from the lines of a file."""
+
+from __future__ import annotations
+
+from synapse_git.history.lines.writers import CallKind
+from synapse_hub.guard.calls.intent import script_text
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.call_steps import inline_script
+from synapse_hub.guard.shell import programs
+from synapse_hub.guard.shell.command import Command
+from synapse_hub.guard.shell.options import Arguments, arguments
+
+# With one of these, a pull or a rebase also runs programs, commits a resolution, or discards changes.
+_NOT_PLAIN = ("x", "exec", "i", "interactive", "continue", "skip", "abort", "quit")
+_VERBS_WITHOUT_STASH = ("clean", "mv", "push", "reset", "rm", "stash", "switch")
+
+
+def of(intent: Intent) -> CallKind:
+    if not intent.commands:
+        return CallKind.TYPES if intent.is_edit else CallKind.UNKNOWN
+    writing = [command for command in intent.commands if programs.writes_besides(command) != "nothing"]
+    # What a turn has written and carries to another worktree must be in the turn there, or no undo would find it.
+    is_in_one_place = len({step.directory for step in intent.steps if step.is_git}) == 1
+    if writing and is_in_one_place and not intent.named and all(map(_only_moves_lines, writing)):
+        return CallKind.ONLY_GIT
+    if any(map(_restores, intent.commands)):
+        return CallKind.RESTORES
+    if all(map(_cannot_unstash, intent.commands)):
+        return CallKind.TYPES
+    return CallKind.UNKNOWN
+
+
+def _only_moves_lines(command: Command) -> bool:
+    verb = programs.git_verb(command)
+    if verb not in ("stash", "pull", "rebase") or None in command.words:
+        return False
+    given = _after_verb(command)
+    if verb == "stash":
+        return given.operands[:1] not in (["drop"], ["clear"])
+    return not given.has(*_NOT_PLAIN)
+
+
+def _restores(command: Command) -> bool:
+    """Does it recover a file, or read a stash entry in any way, such as ``git show stash:FILE``?"""
+    if command.program == "synapse-git":
+        return "recover" in command.words[:4]
+    verb = programs.git_verb(command)
+    if not verb:
+        return False
+    operands = _after_verb(command).operands
+    if verb == "stash":
+        return operands[:1] in (["pop"], ["apply"], ["branch"], ["show"], [None])
+    return any(word and word.removeprefix("refs/").startswith("stash") for word in operands)
+
+
+def _cannot_unstash(command: Command) -> bool:
+    if command.program == "cp":  # from a backup of the stashed file
+        return False
+    if programs.writes_besides(command) != "anything" or programs.formatted_files(command):
+        return True
+    if script := inline_script(command, "\n".join(command.input)):
+        return not script_text.starts_programs(script)
+    return programs.git_verb(command) in _VERBS_WITHOUT_STASH
+
+
+def _after_verb(command: Command) -> Arguments:
+    verb_and_rest = arguments(command.words[1:], programs.GIT_VALUED, leading=True).operands
+    return arguments(verb_and_rest[1:], "m message s strategy X strategy-option onto")

@@ -1,0 +1,97 @@
+"""Tell from a command's words whether it is meant to write source. A program that we do not know is not."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+
+from synapse_git.base import texts
+from synapse_git.history.attribution import words
+from synapse_git.history.attribution.writing_steps import Purpose
+from synapse_hub.guard.shell import programs
+from synapse_hub.guard.shell.command import Command, joined
+
+_WRITING_WORDS = (b"gen", b"fmt", b"format", b"fix", b"write", b"update", b"migrate")
+# Formatters and hook runners that have none of those words in their names.
+_FORMATTER = re.compile(
+    r"\w+fmt|autoflake|autopep8|black|csharpier|docformatter|dos2unix|gofumpt|goimports|isort|lefthook|lint-staged"
+    r"|perltidy|phpcbf|pint|pre[-_]commit|prek|prettier|pyupgrade|spotless:?[aA]pply|stylua|swiftformat|unix2dos|yapf"
+)
+# These have Git write the files.
+_GIT_FRONT_ENDS = ("git", "gh", "glab", "gt", "jj")
+# These of Git's verbs write a text that Git has not stored.
+_EDITING_VERBS = ("clang-format", "merge-file", "mergetool", "rerere", "submodule")
+_PLAIN_TASK = re.compile(r"[a-z][a-z:-]{0,19}")
+_MAX_NAME_CHARACTERS = 40
+_MAX_WORDS = 100
+
+
+def of(command: Command) -> Purpose:
+    """For a command that may write anything, and is no script."""
+    if command.program == "synapse-git":
+        return _of_own_command(command)
+    verb = programs.git_verb(command)
+    if verb == "commit":
+        return Purpose.COMMITS
+    if verb in _EDITING_VERBS or command.program in ("source", "."):
+        return Purpose.WRITES
+    if command.program in _GIT_FRONT_ENDS:
+        return Purpose.CHECKS_OUT
+    if programs.is_fixing_checker(command) or any(map(_says_it_writes, _telling_words(command))):
+        return Purpose.WRITES
+    return Purpose.RUNS
+
+
+def name_of(command: Command) -> str:
+    """Such as ``go build``. Arguments may hold secrets, so only a known runner's task is kept."""
+    if command.program == "git":
+        return f"git {texts.said(programs.git_verb(command), most=_MAX_NAME_CHARACTERS) or '…'}"
+    name = [command.program or "a command"]
+    if command.program in (*programs.TASK_RUNNERS, "mise", "synapse-git"):
+        for word in command.words[1:3]:
+            if word and _PLAIN_TASK.fullmatch(word):
+                name.append(word)
+            if word != "run":
+                break
+    return texts.said(" ".join(name), most=_MAX_NAME_CHARACTERS)
+
+
+def _of_own_command(command: Command) -> Purpose:
+    if "commit" in command.words[:4]:
+        return Purpose.COMMITS
+    if "land" in command.words[:4]:
+        return Purpose.CHECKS_OUT
+    if "prepare" in command.words[:4]:
+        return Purpose.RUNS
+    return Purpose.WRITES
+
+
+def _telling_words(command: Command) -> Iterator[str]:
+    """The program's name, its tasks, and its options without their values. Paths are left out."""
+    yield command.program.partition("@")[0]
+    previous = ""
+    for word in filter(None, command.words[1:_MAX_WORDS]):
+        if word.startswith("-"):
+            if not word.startswith("--no-"):
+                yield word.partition("=")[0]
+        elif _is_task(command, word, previous):
+            yield word
+        previous = word
+
+
+def _is_task(command: Command, word: str, previous: str) -> bool:
+    if previous == "-m" and command.program.startswith("python"):
+        return True
+    if re.search(r"[/.=\s]", word):
+        return False
+    # `make generate` names a task, even if a directory has that name too.
+    if command.program in programs.TASK_RUNNERS and previous in ("", "run"):
+        return True
+    return not os.path.lexists(joined(command.directory, word))
+
+
+def _says_it_writes(name: str) -> bool:
+    if _FORMATTER.fullmatch(name):
+        return True
+    return any(word.startswith(_WRITING_WORDS) for word in words.split(name.encode(errors="replace")))

@@ -1,0 +1,156 @@
+"""One call had Git bring lines into a file and then wrote or moved it, as ``git stash pop && sed -i …`` does.
+
+The result of a merge is known, and is recorded as a version of its own. A pop's lines are found by their text. Where
+neither works, the change is doubtful, so that no undo takes Git's lines for the agent's.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
+from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines.writers import MIXED_BY_GIT, CallKind, Cause
+from synapse_git.history.recording import shares
+from synapse_git.history.recording.by_git.merge_result import MergeResult
+from synapse_git.history.recording.checkout.reading import Reading, has_content
+from synapse_git.history.recording.checkout.stashes import Commit, Stashes, changed_paths
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.recording.drafts import recorded_content
+from synapse_git.history.recording.losses.survival import fingerprints
+from synapse_git.history.storage.blobs import Blobs
+from synapse_git.history.storage.file_owners import Content, content_of
+from synapse_git.repo import git
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
+
+
+@dataclass
+class _Untraced:
+    """What Git has brought, and no version on record has. ``has_moved_file``: one of ``paths`` is gone."""
+
+    paths: set[str] = field(default_factory=set)
+    lines: set[bytes] = field(default_factory=set)
+    has_moved_file: bool = False
+
+    def may_be_in(self, reading: Reading) -> bool:
+        is_new_file = not (reading.base or reading.old)
+        if reading.path in self.paths or (is_new_file and self.has_moved_file):
+            return True
+        return bool(self.lines) and not self.lines.isdisjoint(_parts(content_of(reading.stored, reading.mode)))
+
+
+class MixedCalls:
+    """For one pass, which has found ``readings``. Methods may raise `CheckoutError`."""
+
+    def __init__(
+        self,
+        tree: WorkingTree,
+        head: str,
+        blobs: Blobs,
+        stashes: Stashes,
+        merged: MergeResult | None,
+        readings: Sequence[Reading],
+    ) -> None:
+        self._tree = tree
+        self._head = head
+        self._blobs = blobs
+        self._stashes = stashes
+        self._merged = merged
+        self._readings = {reading.path: reading for reading in readings}
+        self._untraced: dict[str, _Untraced] = {}
+        self._merges: dict[float, str] = {}
+
+    def merged_version(self, reading: Reading, cause: Cause) -> Reading | None:
+        """The file as the call's merge left it, if the call has written it again."""
+        if not _may_be_mixed(reading, cause) or not _can_take_a_version(reading) or not (merge := self._merge(cause)):
+            return None
+        result = self._tree.objects.entry(merge, reading.path)
+        if result is None or result == reading.base or not stat.S_ISREG(result.mode):
+            return None
+        content = self._tree.objects.read(result.id, HISTORY_MAX_FILE_BYTES)
+        return None if content is None else shares.with_content(reading, content)
+
+    def cause(self, reading: Reading, cause: Cause) -> Cause:
+        """``cause``, made doubtful if the file may have lines of Git's that cannot be told from the call's own."""
+        if not _may_be_mixed(reading, cause):
+            return cause
+        applied = (*cause.stashes, *self._stashes.dropped_since(cause.began))
+        sources = [stash.commit for stash in self._stashes.recent() if stash.commit.id in applied]
+        if reading.old is None and (merge := self._merge(cause)):
+            sources.append(Commit(merge, at=0.0, parent=self._head, untracked=""))
+        if not any(self._untraced_of(source).may_be_in(reading) for source in sources):
+            return cause
+        writer = replace(cause.writer, how="probably", doubt=MIXED_BY_GIT)
+        return cause._replace(writer=writer, divide=None, stashes=applied)
+
+    def _merge(self, cause: Cause) -> str:
+        """The tree that a merge, pick or squash of this call has written; '' for none."""
+        if self._merged and self._head and cause.began not in self._merges:
+            self._merges[cause.began] = self._merged.written_since(cause.began - CLOCK_STEP_S, self._head)
+        return self._merges.get(cause.began, "")
+
+    def _untraced_of(self, source: Commit) -> _Untraced:
+        if source.id not in self._untraced:
+            untraced = self._untraced[source.id] = _Untraced()
+            with suppress(git.GitFailed):  # a partial clone may lack a tree
+                for path in changed_paths(self._tree, source):
+                    self._trace(source, path, untraced)
+        return self._untraced[source.id]
+
+    def _trace(self, source: Commit, path: str, untraced: _Untraced) -> None:
+        """Add the file to ``untraced``, unless it has or had the change of ``source`` word for word."""
+        objects, reading = self._tree.objects, self._readings.get(path)
+        base, result = objects.entry(source.parent, path), source.entry(objects, path)
+        is_gone = not os.path.lexists(self._tree.full(path))
+        # A new file that was moved at once has no reading under its own name.
+        if result is None or (reading is None and (base or not is_gone)):
+            return
+        if reading and (has_content(result, reading.stored) or b"\n>>>>>>> " in (reading.raw or b"")):
+            return
+        added = _parts(self._content(result)) - _parts(self._content(base))
+        missing = set(added)
+        for version in self._seen_versions(reading):
+            missing.difference_update(_parts(version))
+        was_never_seen = is_gone and not (reading and reading.old)
+        if missing or was_never_seen:
+            untraced.paths.add(path)
+            untraced.lines |= missing
+            untraced.has_moved_file |= is_gone
+
+    def _seen_versions(self, reading: Reading | None) -> list[Content]:
+        if reading is None:
+            return []
+        now = content_of(reading.stored, reading.mode)
+        return [now, recorded_content(reading.old, self._blobs)] if reading.old else [now]
+
+    def _content(self, entry: TreeEntry | None) -> Content:
+        if entry is None or entry.mode == GITLINK:
+            return Content()
+        return content_of(self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES), entry.mode)
+
+
+def _may_be_mixed(reading: Reading, cause: Cause) -> bool:
+    if not cause.began or cause.restores or cause.writer.how == "git" or reading.clean or reading.ignored:
+        return False
+    return cause.kind in (CallKind.RESTORES, CallKind.UNKNOWN)
+
+
+def _can_take_a_version(reading: Reading) -> bool:
+    """Git merges only into files without changes, so a recorded one has not been merged into since."""
+    is_plain = stat.S_ISREG(reading.mode) and not reading.excluded and not shares.is_filtered(reading)
+    return is_plain and reading.old is None
+
+
+def _parts(content: Content) -> Counter[bytes]:
+    """The fingerprints of its significant lines, or of the whole if it is no text."""
+    if content.texts is None:
+        return Counter([content.whole] if content.blob else [])
+    return fingerprints(Counter(filter(is_significant, content.texts)))

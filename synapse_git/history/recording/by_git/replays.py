@@ -1,0 +1,53 @@
+"""Notice a rebase that has ended and was reset between two passes, as in ``git rebase main && git reset HEAD~``.
+
+A pass during the rebase has recorded the last commit's lines as Git's. After the reset, HEAD and the files look just as
+they did then, so those lines would stay nobody's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import pairwise
+
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import refs
+
+_MAX_MOVES = 20
+
+
+class Replays:
+    """For one worktree. Methods may raise `CheckoutError`."""
+
+    def __init__(self, store: Store, worktree: int, tree: WorkingTree) -> None:
+        self._store = store
+        self._worktree = worktree
+        self._tree = tree
+        self._paths: set[str] = set()
+
+    def note(self, drafts: Iterable[Draft]) -> None:
+        """Remember the files that a rebase in progress has written."""
+        paths = [draft.path for draft in drafts if draft.cause.writer.how == "git"]
+        if paths and self._tree.is_rebasing():
+            self._paths.update(paths)
+
+    def catch_up(self) -> str:
+        """Record those files as committed, and return the commit that the reset has left. '' if there was none."""
+        if not self._paths or self._tree.is_rebasing():
+            return ""
+        paths, self._paths = self._paths, set()
+        tip = self._tip_before_reset()
+        for path in paths if tip else ():
+            state = self._store.file(self._worktree, path)
+            if state and all(owner.how == "git" for owner in state.ownership.owners):
+                self._store.put_file(self._worktree, path, None)
+        return tip
+
+    def _tip_before_reset(self) -> str:
+        for later, move in pairwise(refs.head_log(self._tree.git_dir, _MAX_MOVES)):
+            if "(finish):" in later.message or "(abort):" in later.message:
+                break
+            if "(finish):" in move.message and later.message.startswith("reset:") and later.commit != move.commit:
+                return move.commit
+        return ""

@@ -1,0 +1,70 @@
+"""One call both runs Git and writes, or writes what a stash entry has too."""
+
+import pytest
+
+from tests.changes.turns.clone import Clone, put
+
+RENAME = "sed -i.bak 's/MINE/MINE2/; s/UPSTREAM/UPSTREAM_RENAMED/' long && rm long.bak"
+
+
+def all_text(repo):
+    return "".join(file.read_text() for file in repo.iterdir() if file.is_file())
+
+
+@pytest.mark.parametrize("pop", ["pop", "apply"])
+@pytest.mark.parametrize("then", [RENAME, "git mv long moved", "mv notes moved"])
+def test_an_undo_keeps_your_lines_that_one_call_has_popped_and_changed(box, repo, pop, then):
+    clone = Clone(box)
+    clone.turn("touch README.md")
+    clone.sh("git stash -qu")
+    clone.turn(f"git stash {pop} -q && {then}")
+    assert clone.needs("loss") == []
+    box.synapse("undo", "--last")
+    box.synapse("undo", clone.agent.name)
+    assert "MINE" in all_text(repo) and "NOTES" in all_text(repo)
+
+
+@pytest.mark.parametrize("merge", ["merge -q --squash", "merge -q --no-commit", "cherry-pick -n"])
+def test_a_merge_and_an_edit_in_one_call_are_as_two_calls(box, repo, merge):
+    clone = Clone(box)
+    clone.sh("git checkout -q long")
+    clone.turn(f"git {merge} main && {put(60, 'AGENT')} && {RENAME}")
+    assert clone.in_turn() == ["+AGENT", "+UPSTREAM_RENAMED", "-UPSTREAM"]
+    box.done("synapse-git", "undo", "--last")
+    assert box.done("git", "diff") == "" and "UPSTREAM\n" in (repo / "long").read_text()
+
+
+def test_an_undo_keeps_a_colleagues_line_that_one_call_has_squashed_and_moved(box, repo):
+    clone = Clone(box)
+    clone.sh("git checkout -q long")
+    clone.turn("git merge -q --squash main && git mv long moved")
+    box.done("synapse-git", "undo", "--last")
+    assert clone.in_turn() == [] and "UPSTREAM" in all_text(repo)
+
+
+@pytest.mark.parametrize(
+    "write",
+    [
+        "printf 'AGENT1\\nAGENT2\\n' >>long",
+        "printf 'AGENT1\\nAGENT2\\n' >>long && git add long",
+        'python3 -c \'open("long", "a").write("AGENT1\\nAGENT2\\n")\'',
+    ],
+)
+def test_lines_that_an_old_stash_entry_has_too_are_their_typists(box, repo, write):
+    clone = Clone(box)
+    clone.sh(f"git checkout -q long; {write}; git stash -q")
+    clone.turn(write)
+    assert (clone.in_turn(), clone.shown("you")) == (["+AGENT1", "+AGENT2"], ["+NOTES"])
+
+
+def test_what_one_call_writes_and_stashes_is_the_agents_when_you_pop_it(box, repo):
+    clone = Clone(box)
+    clone.turn(f"{put(60, 'AGENT')}; echo AGENT2 >new; git stash -qu")
+    clone.sh("git stash pop -q")
+    assert (clone.shown(clone.agent.name), clone.shown("you")) == (["+AGENT", "+AGENT2"], ["+MINE", "+NOTES"])
+
+
+def test_a_discard_and_its_recovery_cancel_out_around_an_edit(box, repo):
+    clone = Clone(box)
+    clone.turn("git checkout -q long", put(60, "AGENT"), "synapse-git recover long")
+    assert clone.in_turn() == ["+AGENT"]

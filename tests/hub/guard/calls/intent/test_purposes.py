@@ -1,0 +1,78 @@
+"""What the words of a call tell the recorder: whether it is meant to write, and whether it can bring lines back."""
+
+import pytest
+
+from synapse_git.history.attribution.writing_steps import Purpose
+from synapse_git.history.lines.writers import CallKind
+from synapse_hub.guard.calls.intent import call_kinds, purposes
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.rules import table
+from synapse_hub.guard.shell.parser import read
+
+WRITERS = [
+    "go generate ./...",
+    "gofmt -w .",
+    "cargo fmt",
+    "npm run lint:fix",
+    "npx prettier@3 -w .",
+    "python3 -m black .",
+    "python3 -m tools.gen_schema",
+    "make generated",
+    "./gradlew updateLicenses",
+    "rails db:migrate",
+    "mytool --write-docs",
+    "rubocop -a",
+    "pre-commit run -a",
+]
+OTHERS = [
+    "go build ./gen/...",
+    "go build generated",
+    "mise run test",
+    "gcc -c format.c",
+    "/opt/generators/bin/mytool",
+    "mytool --prefix /usr --out=generated",
+    "mytool --no-update",
+    "mytool -m 'fix the tests'",
+    "docker compose up",
+    "make",
+]
+
+
+@pytest.mark.parametrize("line", WRITERS + OTHERS)
+def test_only_a_name_task_or_option_says_that_a_program_is_meant_to_write(tmp_path, line):
+    (tmp_path / "generated").mkdir()
+    (command,) = read(line, str(tmp_path))
+    assert purposes.of(command) is (Purpose.WRITES if line in WRITERS else Purpose.RUNS)
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [("go build ./...", "go build"), ("npm run dev -- -t secret", "npm run dev"), ("login secret", "login")],
+)
+def test_the_stored_name_of_a_command_has_no_arguments(tmp_path, line, name):
+    (command,) = read(line, str(tmp_path))
+    assert purposes.name_of(command) == name
+
+
+KINDS = {
+    "git stash && git fetch && git rebase origin/main 2>&1 | tail -3; git stash pop": CallKind.ONLY_GIT,
+    "git pull --rebase --autostash": CallKind.ONLY_GIT,
+    "git rebase --exec 'black .' main": CallKind.UNKNOWN,
+    "git rebase --continue": CallKind.UNKNOWN,
+    "git stash && git stash drop": CallKind.TYPES,
+    "git stash pop && echo x >>a": CallKind.RESTORES,
+    "git show stash@{0}:a >a": CallKind.RESTORES,
+    "synapse-git recover a": CallKind.RESTORES,
+    "git rm a && echo x >b && pytest": CallKind.TYPES,
+    'python3 -c \'open("a", "w").write("x")\'': CallKind.TYPES,
+    "python3 -c 'import os; os.system(\"git stash pop\")'": CallKind.UNKNOWN,
+    "make": CallKind.UNKNOWN,
+}
+
+
+@pytest.mark.parametrize("line", KINDS)
+def test_the_kind_of_a_call(tmp_path, line):
+    commands = list(read(line, str(tmp_path)))
+    changes = [change.path for command in commands for change in command.changes]
+    intent = Intent("a command", commands=commands, steps=[*map(table.step_of, commands)], changes=changes)
+    assert call_kinds.of(intent) is KINDS[line]
