@@ -24,6 +24,7 @@ from synapse_hub.guard.calls.checks.given_answers import Edits
 from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent, read_intent, without_command
+from synapse_hub.guard.calls.notices import own_resets
 from synapse_hub.guard.calls.notices.briefing import Briefing
 from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.calls.notices.line_notices import LineNotices
@@ -310,6 +311,8 @@ class ToolCall:
         stages.edit_claims.take_written(run, named, announced=intent.is_edit)
         for here in run.home_and(edited):
             stages.line_notices.after_call(self.agent, here, self.began)
+        if own_resets.may_reset(intent):
+            self._tell_of_own_resets()
         stages.briefing.after_call(run, intent.edits, named)
         stages.conflicts.note_writes(self.agent, [here for here, _ in run.checkouts.locate(named)])
         if intent.commits_or_pushes:
@@ -318,6 +321,11 @@ class ToolCall:
             stages.claim_ends.clean_up(self.agent, run.home)
         for tips in self._branch_tips:
             stages.moved_branches.after(run.author, tips)
+
+    def _tell_of_own_resets(self) -> None:
+        for history in self._guard.work.histories.running():
+            for text in own_resets.notices(history.store, self.agent, self.began, time.time()):
+                self._guard.sessions.notices.add(self.agent, text)
 
     def _end_running(self, run: HookRun) -> None:
         event = run.event
