@@ -99,6 +99,11 @@ def record(store: Store, loss: LostCommits, *, since: float) -> bool:
     return True
 
 
+def tips(store: Store) -> list[str]:
+    """The newest commit of each loss on record, also of the approved ones. Raises: HistoryError."""
+    return [loss.tip for loss in _stored(store)]
+
+
 def still_lost(store: Store) -> list[LostCommits]:
     """Newest first. Commits go with their repository, so a deleted one has none. Raises: CheckoutError."""
     return [loss for loss in _stored(store) if os.path.isdir(loss.raw_repository) and loss.is_open()]

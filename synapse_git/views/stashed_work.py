@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from itertools import takewhile
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines.writers import YOU, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import turn_ends, turns
 from synapse_git.history.storage.records import Entry
@@ -59,7 +60,7 @@ def _not_popped(env: Mapping[str, str], store: Store, repository: str, reader: R
     for worktree in store.stashes_with_work():
         by_stash = defaultdict[str, list[Stored]](list)
         for stored in store.stashed_removals(worktree):
-            if _is_persons(stored.entry) and not _was_popped(store, stored):
+            if _is_persons(store, stored) and not _was_popped(store, stored):
                 by_stash[stored.entry.stash].append(stored)
         root = store.root_of(worktree)
         if not os.path.lexists(f"{root}/.git"):
@@ -78,10 +79,24 @@ def _named(paths: Sequence[str]) -> str:
     return texts.few([*map(repo_paths.show, paths)], 5)
 
 
-def _is_persons(entry: Entry) -> bool:
-    """Has an agent stashed lines of the person? After ``git stash apply`` and a discard, they were there before."""
-    owners = (owner for hunk in entry.stashed if hunk.size for owner in hunk.owners)
-    return entry.moved == "stash" and bool(entry.writer.agents) and any(not owner.agents for owner in owners)
+def _is_persons(store: Store, stored: Stored) -> bool:
+    """Has an agent left lines of the person only in the stash, by stashing them or by removing them after a pop?"""
+    entry = stored.entry
+    owners = [owner for hunk in entry.stashed if hunk.size for owner in hunk.owners]
+    if not entry.writer.agents or not _has_person(owners):
+        return False
+    return entry.moved == "stash" or _was_in_file_at_prompt(store, stored)
+
+
+def _was_in_file_at_prompt(store: Store, stored: Stored) -> bool:
+    """Had the person work in the file when that turn began? If not, the turn has only tried an older stash entry."""
+    starts = [turn.start for turn in turns.of(store, stored.entry.writer.agents[0]) if turn.start <= stored.entry.at]
+    first = store.first_entry_since(stored, max(starts, default=stored.entry.at))
+    return _has_person(first.entry.owners)
+
+
+def _has_person(writers: Iterable[Writer]) -> bool:
+    return any(YOU in writer.candidates for writer in writers)
 
 
 def _was_popped(store: Store, stored: Stored) -> bool:

@@ -18,6 +18,7 @@ from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect
+from synapse_hub.guard.work import parked_work
 from synapse_hub.watch.histories import Histories
 
 _MAX_TRANSCRIPT_BYTES = 1 << 20
@@ -60,6 +61,7 @@ class AgentTurns:
             with suppress(CheckoutError):
                 store = self._histories.of(home).store
                 turn_ends.finish(store, agent, now, answer=answer, error=agent_tasks.summary(error))
+        parked_work.check(self._histories, agent)
         agent_tasks.put(self._env, agent, known._replace(working=False, since=now, question=None))
 
     def _work(self, agent: str, event: AgentEvent, prompt: str, home: Checkout | None, *, is_turn: bool) -> None:
@@ -71,6 +73,7 @@ class AgentTurns:
         agent_tasks.put(self._env, agent, known._replace(working=True, since=now, question=None))
         if is_turn:
             self._forget_named_files(agent)
+            parked_work.check(self._histories, agent)  # no hook may have reported the end of the last turn
         if not home:
             return
         with suppress(CheckoutError):  # a broken history must not keep the call from being checked

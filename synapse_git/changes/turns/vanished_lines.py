@@ -1,0 +1,115 @@
+"""Find the person's lines that a turn put into a commit, and that are now in no file and on no branch.
+
+The recorder cannot see such a loss: a rebase or a reset takes the lines while the file is as HEAD has it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import takewhile
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.history.lines import conflict_markers, line_matching
+from synapse_git.history.lines.line_matching import is_significant, unwrapped
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.recording.losses.other_files import OtherFiles
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.parked_lines import Parked
+from synapse_git.history.storage.store import Stored
+from synapse_git.repo import uncommitted
+
+_MAX_COMMITS = 100
+_MAX_OTHER_NAMES = 200
+
+
+def find(recorder: Recorder, parked: Parked, known_tips: Sequence[str]) -> list[Undone]:
+    """Those of the parked lines that nobody meant to remove, and that no other report covers.
+
+    ``known_tips``: dropped commits that the person has approved or heard of. Raises: CheckoutError.
+    """
+    search = _Search(recorder, parked)
+    for version in search.places(known_tips):
+        search.rule_out(version)
+        if not search.missing:
+            return []
+    entries = recorder.store.entries_of(recorder.id, parked.path)
+    for stored in takewhile(lambda stored: stored.id > parked.after_entry, entries):
+        search.missing -= search.explained_by(stored)
+    hunks = []
+    for hunk in parked.hunks:
+        if texts := tuple(text for text in hunk.added if text in search.missing):
+            hunks.append(Undone(hunk.owners, texts))
+    return OtherFiles(recorder.store, recorder.id).not_copied(parked.path, hunks)
+
+
+class _Search:
+    """``missing``: the fingerprints of the lines that are not found yet."""
+
+    def __init__(self, recorder: Recorder, parked: Parked) -> None:
+        self.missing = {text for hunk in parked.hunks for text in hunk.added if is_significant(text)}
+        self._recorder = recorder
+        self._parked = parked
+        self._versions = FileVersions(recorder.store, recorder.tree, HISTORY_MAX_FILE_BYTES)
+
+    def places(self, known_tips: Sequence[str]) -> Iterator[Version]:
+        """The versions that may have the lines, the likeliest first."""
+        store, tree, head = self._recorder.store, self._recorder.tree, self._recorder.head
+        path, old_head = self._parked.path, self._parked.head
+        in_head = self._at(head, path)
+        yield in_head
+        for worktree in store.worktrees_with_files():
+            if state := store.file(worktree.id, path):
+                yield Version.of_copy(path, state.copy)
+        revisions = ["--branches", "--remotes", "--tags", "HEAD", *known_tips]
+        if old_head:
+            revisions.append(f"^{old_head}")
+        options = ["--ignore-missing", "--full-history", f"--max-count={_MAX_COMMITS}"]
+        listed = uncommitted.ask(tree.root, ["rev-list", *options, *revisions, "--", *uncommitted.specs([path])])
+        for commit in listed.decode("ascii").split():
+            yield self._at(commit, path)
+        if old_head and head and not in_head.mode:  # commits may have renamed the file
+            new_names = [name for name in tree.between(old_head, head) if not tree.objects.entry(old_head, name)]
+            for name in new_names[:_MAX_OTHER_NAMES]:
+                yield self._at(head, name)
+
+    def rule_out(self, version: Version) -> None:
+        self.missing -= self._found_in(version)
+
+    def explained_by(self, stored: Stored) -> set[bytes]:
+        """The lines that this change has on record as lost or stashed, or has replaced outside of a conflict."""
+        entry = stored.entry
+        on_record = set[bytes]()
+        for hunk in (*entry.lost, *entry.stashed) if stored.status else ():
+            if any(owner.how != "git" for owner in hunk.owners):
+                on_record.update(hunk.added)
+        change = self._versions.change(stored)
+        removed = self._found_in(change.before) - self._found_in(change.after)
+        if not entry.writer.agents:
+            return on_record | removed
+        if entry.author.how == "git" or entry.clean:
+            return on_record
+        before = line_matching.split(self._content(change.before))
+        if entry.writer.is_guess:  # such as `git checkout COMMIT -- FILE`, which is no edit
+            removed = _edited(removed, before, line_matching.split(self._content(change.after)))
+        return on_record | (removed - conflict_markers.scaffolding(before, with_sides=True))
+
+    def _found_in(self, version: Version) -> set[bytes]:
+        """A line that was reformatted or wrapped is still there."""
+        content = self._content(version)
+        found = self.missing.intersection(map(line_matching.fingerprint, line_matching.split(content)))
+        code = unwrapped(content)
+        return found | {text for text in self.missing - found if unwrapped(text) in code}
+
+    def _content(self, version: Version) -> bytes:
+        return (self._versions.load(version) or MISSING).content or b""
+
+    def _at(self, commit: str, path: str) -> Version:
+        return Version.of_git(path, self._recorder.tree.objects.entry(commit, path))
+
+
+def _edited(removed: set[bytes], before: Sequence[bytes], after: Sequence[bytes]) -> set[bytes]:
+    """Those of the fingerprints ``removed`` for which ``after`` has gained a similar line."""
+    old = sorted(removed)
+    gained = sorted(map(line_matching.fingerprint, set(after) - set(before)))
+    return {old[index] for index, _ in line_matching.similar_pairs(old, gained)}

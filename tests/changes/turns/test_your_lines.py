@@ -1,0 +1,105 @@
+"""The person's lines stay theirs on any route through Git, and need them if a turn loses them."""
+
+import re
+
+import pytest
+
+from tests.changes.turns.clone import CONTINUE, Clone, put
+
+PARK = "git commit -qam wip"
+ROUTES = {
+    "a rebase and a reset": [PARK, "git rebase -q main", "git reset -q HEAD~1"],
+    "the same in one call": [f"{PARK} && git rebase -q main && git reset -q --soft HEAD~1"],
+    "a pick": ["git switch -qc wip", PARK, "git switch -q main", "git cherry-pick -n wip"],
+    "a squash": ["git switch -qc wip", PARK, "git switch -q feat", "git merge -q --squash wip"],
+    "a checkout of the file": ["git switch -qc wip", PARK, "git switch -q feat", "git checkout -q wip -- long"],
+}
+
+
+def printed_recover(text):
+    return re.search(r"synapse-git recover .*", text)[0]
+
+
+@pytest.mark.parametrize("route", ROUTES)
+def test_your_line_is_yours_again_after_a_temporary_commit(box, repo, route):
+    clone = Clone(box)
+    clone.turn(*ROUTES[route])
+    assert (clone.shown("you"), clone.in_turn(), clone.needs("loss")) == (["+MINE", "+NOTES"], [], [])
+
+
+LOSSES = {
+    "resolved away": [PARK, "git rebase main", "git checkout -q --ours long", CONTINUE],
+    "edited away": [PARK, "git rebase main", "sed -i.bak '/^[<=>]\\{7\\}/d; /MINE/d' long; rm long.bak", CONTINUE],
+    "by a strategy": [PARK, "git rebase -q -X ours main"],
+    "amended away": [PARK, "git checkout -q HEAD~1 -- long", "git commit -q --amend --allow-empty -m less"],
+}
+
+
+@pytest.mark.parametrize("route", LOSSES)
+def test_your_line_that_a_turn_commits_and_then_loses_needs_you(box, repo, route):
+    clone = Clone(box, upstream=put(15, "UPSTREAM2"))
+    clone.turn(*LOSSES[route])
+    assert "MINE" not in (repo / "long").read_text()
+    assert len(clone.needs("loss")) == 1
+    clone.sh(printed_recover(box.synapse("status").out) + " --force")
+    assert "MINE" in (repo / "long").read_text() and clone.needs("loss") == []
+
+
+NO_LOSSES = {
+    "committed": [PARK],
+    "on another branch": [PARK, "git switch -q main"],
+    "dropped with your yes": [PARK, "git reset -q --hard HEAD~1"],
+    "replaced": [PARK, "sed -i.bak s/MINE/AGENT/ long; rm long.bak", "git commit -qa --amend -m other"],
+    "replaced and amended at once": [
+        PARK,
+        "sed -i.bak s/MINE/AGENT/ long; rm long.bak; git commit -qa --amend -m other",
+    ],
+    "renamed": [PARK, "git mv long moved", "git commit -q --amend -m other"],
+}
+
+
+@pytest.mark.parametrize("route", NO_LOSSES)
+def test_your_committed_line_needs_nobody_if_it_is_kept_or_was_meant_to_go(box, repo, route):
+    clone = Clone(box)
+    clone.sh("git remote add origin .; git fetch -q origin")
+    clone.turn(*NO_LOSSES[route])
+    assert clone.needs("loss") == []
+
+
+def test_your_line_that_is_resolved_away_after_an_autostash_needs_you(box, repo):
+    clone = Clone(box, upstream=put(15, "UPSTREAM2"))
+    clone.turn("git rebase -q --autostash main", "git checkout -q --ours long; git reset -q")
+    assert len(clone.needs("stashed")) == 1
+
+
+def test_an_autostash_that_goes_with_the_rebases_directory_is_a_loss(box, repo):
+    clone = Clone(box, upstream=put(30, "UPSTREAM2"))
+    clone.turn("git rebase --autostash main", "rm -fr .git/rebase-merge", "git checkout -qf feat")
+    clone.sh(printed_recover(box.synapse("status").out))
+    assert clone.shown("you") == ["+MINE", "+NOTES"]
+
+
+def test_what_you_discarded_and_your_agent_recovers_is_in_no_turn(box, repo):
+    clone = Clone(box)
+    clone.turn("touch README.md")
+    clone.sh("git checkout -q long; rm notes")
+    clone.turn("synapse-git recover long notes")
+    assert (clone.shown("you"), clone.in_turn(2)) == (["+MINE", "+NOTES"], [])
+
+
+@pytest.mark.parametrize("reset", ["git checkout -- long", "git reset -q --hard", "git show HEAD:long >long"])
+def test_an_agent_hears_that_its_reset_took_an_earlier_turn(box, repo, reset):
+    clone = Clone(box)
+    clone.sh("git checkout -q long")
+    clone.turn(put(50, "AGENT1"))
+    clone.turn(put(60, "AGENT2"), reset)
+    clone.turn(printed_recover(clone.agent.heard()))
+    assert clone.shown(clone.agent.name) == ["+AGENT1", "+AGENT2"]
+
+
+def test_an_agent_hears_nothing_of_its_own_rewrite_or_of_a_reset_within_the_turn(box, repo):
+    clone = Clone(box)
+    clone.sh("git checkout -q long")
+    clone.turn(put(50, "AGENT1"), "git checkout -- long", put(60, "AGENT2"))
+    clone.turn("sed -i.bak 's/AGENT2/line 60/' long; rm long.bak")
+    assert "recover" not in clone.agent.heard()
