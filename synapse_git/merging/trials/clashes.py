@@ -13,7 +13,7 @@ from synapse_git.merging.conflict import Clash, Kind, Lines
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.trial_merge import Merger, Stages
 from synapse_git.merging.trials.sides import Side
-from synapse_git.repo import git
+from synapse_git.repo import git, uncommitted
 
 _KINDS: dict[tuple[int, ...], Kind] = {(1, 2, 3): "changed", (2, 3): "added", (1, 2): "deleted", (1, 3): "deleted"}
 
@@ -41,6 +41,8 @@ def describe(merger: Merger, merges: Sequence[Stopped], attributes: Attributes, 
     def is_in_doubt(side: Side, path: str, kind: Kind) -> bool:
         """May the clash come from content that is not filtered yet? That may lie under the file's other name."""
         written = {change.path: change for change in side.changes if change.mode != 0}
+        if kind == "deleted" and path in written:
+            return bool(written[path].blob) and _is_filtered_away(side.root, path)
         if kind == "deleted":
             is_gone = any(change.path == path and change.mode == 0 for change in side.changes)
             other_names = [name for name, change in written.items() if is_gone and not change.blob]
@@ -104,3 +106,12 @@ def _renumbered(changes: Iterable[Hunk], moves: Sequence[Hunk]) -> Lines:
         move = sum(len(one.text) - (one.after - one.first) for one in moves if one.after <= hunk.starts)
         found.add((hunk.starts + move + 1, hunk.starts + move + max(len(hunk.text), 1)))
     return tuple(sorted(found))
+
+
+def _is_filtered_away(root: str, path: str) -> bool:
+    """Does the clean filter remove all of the edit? `git status` lists the file anyway if its size has changed."""
+    options = ("--patch", "--no-ext-diff", "--no-textconv")
+    try:
+        return not uncommitted.ask(root, ["diff-index", *options, "HEAD", "--", *uncommitted.specs([path])])
+    except git.GitFailed:
+        return False

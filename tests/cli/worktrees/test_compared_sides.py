@@ -98,6 +98,14 @@ def test_a_file_with_a_merge_driver_is_merged_as_text(repo, line, uncertain):
     assert not (repo.home / "ran").exists()
 
 
+@pytest.mark.parametrize(("text", "conflicts"), [("line 5#output", 0), ("edited", 1)])
+def test_an_edit_conflicts_with_a_deletion_only_if_the_clean_filter_keeps_it(repo, text, conflicts):
+    repo.write(".git/info/attributes", "text filter=strip\n")
+    sh(repo, "git config filter.strip.clean 'sed s/#.*//'; git switch -qc one; git rm -q text; save")
+    sh(repo, f"git switch -q main; put 5 '{text}'")
+    assert len(pairs(repo)) == conflicts
+
+
 def test_uncommitted_content_with_a_clean_filter_only_also_changes(repo):
     repo.write(".git/info/attributes", "text filter=strip\n")
     sh(repo, "git config filter.strip.clean 'sed s/#.*//'; on one 5 a; put 5 'line 5#output'; put 30 b")
