@@ -6,9 +6,9 @@ import os
 from collections.abc import Collection
 from itertools import takewhile
 
-from synapse_git.changes.undo.by_turn import ChosenTurns
 from synapse_git.changes.undo.request import Left, Updated
 from synapse_git.changes.undo.steps import Proposal, Span, Step, load
+from synapse_git.changes.undo.turn_choice import ChosenTurns
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.history.recovery import databases
 from synapse_git.history.storage import versions

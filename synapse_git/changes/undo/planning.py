@@ -16,9 +16,9 @@ from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.undo import by_turn, by_writer, hidden_content, ignored_files, others_lines, rewinds
 from synapse_git.changes.undo import newest as undo_newest
 from synapse_git.changes.undo import steps as undo_steps
-from synapse_git.changes.undo.by_turn import ChosenTurns
 from synapse_git.changes.undo.request import Left, Request, Updated
 from synapse_git.changes.undo.steps import Proposal, Step
+from synapse_git.changes.undo.turn_choice import ChosenTurns
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.changes.work.separation import Selection, Strip
