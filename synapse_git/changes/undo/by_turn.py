@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.undo import placing
 from synapse_git.changes.undo.lineages import MAX_ENTRIES, Lineages
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import Proposal
 from synapse_git.changes.undo.turn_choice import ChosenTurns
 from synapse_git.changes.undo.turn_file import TurnFile
 from synapse_git.changes.work.checkout_work import Work, is_called, matches
-from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.store import Stored
 
 
@@ -27,22 +28,21 @@ def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: boo
     for stored in filter(follow.has_same_head, earlier):
         starts[stored.path] = min(stored.id, starts.get(stored.path, stored.id))
     changed = {file.path: file for file in work.files()}
-    lineages = {start: follow.of(path, start) for path, start in sorted(starts.items())}
     files = []
-    for start, lineage in lineages.items():
-        if start in follow.continued:  # another lineage has this file under an earlier name
-            continue
+    for lineage in follow.starting_at(starts):
         if not any(chosen.includes(change.stored) for change in lineage.changes):
             continue
         now = changed.get(lineage.paths[-1])
         if any(matches(name, request.pathspecs) for name in lineage.paths):
             files.append(TurnFile(work, versions, chosen, lineage, undone, is_filtered=bool(now and now.is_filtered)))
     versions.check_out(version for file in files for version in file.versions)
+    undone_files = []
     for file in files:
         if chosen.is_inherited and not inherited and file.has_inherited_lines:
             proposal.left.append(Left(file.path, "inherited"))
-        else:
-            file.propose(proposal, force=request.force)
+        elif undone_file := file.propose(proposal, force=request.force):
+            undone_files.append(undone_file)
+    placing.add_steps(work, versions, undone_files, Writer((chosen.agent,)), proposal)
     return proposal
 
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
-from itertools import takewhile
+from itertools import chain, pairwise, takewhile
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import line_matching
@@ -32,10 +33,14 @@ class Rename(NamedTuple):
 
 
 class Lineage(NamedTuple):
-    """``changes``: oldest first. A rename is one of them, from the version at the old path to that at the new."""
+    """``changes``: oldest first. A rename is one of them, from the version at the old path to that at the new.
+
+    ``is_replaced``: the file is deleted, and another one has had its last path since.
+    """
 
     changes: Sequence[Change]
     renames: Sequence[Rename] = ()
+    is_replaced: bool = False
 
     @property
     def lasting_renames(self) -> list[Rename]:
@@ -61,40 +66,82 @@ class Lineage(NamedTuple):
         return [self.changes[0].before.path, *(rename.new for rename in self.renames)]
 
 
-class Lineages:
-    """In one checkout, from the Unix time ``since`` on. Methods may raise `CheckoutError`.
+# The changes of one path, up to its next deletion.
+_Stay = list[Change]
 
-    ``continued``: the ids of the entries that `of` has reached through a rename.
-    """
+
+class Lineages:
+    """In one checkout, from the Unix time ``since`` on. Methods may raise `CheckoutError`."""
 
     def __init__(self, work: Work, versions: FileVersions, since: float) -> None:
         self._work = work
         self._versions = versions
         self._since = since
-        self.continued: set[int] = set()
         self._head = refs.head(work.tree.git_dir)
         # By the id of each creation that has been followed, that of its deletion.
         self._followed: dict[int, int] = {}
 
-    def of(self, path: str, first_id: int) -> Lineage:
-        """From the entry with that id on. A rename is followed if all or nothing of it is committed."""
-        changes: list[Change] = []
-        found: list[Rename] = []
-        waiting = deque(self._changes(path, first_id))
+    def starting_at(self, first_ids: Mapping[str, int]) -> list[Lineage]:
+        """The files that were at these paths, from the entries with these ids on. No change is in two of them.
+
+        A rename is followed if all or nothing of it is committed.
+        """
+        by_path = self._stays_by_path(first_ids)
+        stays = {_id(stay[0]): stay for stay in chain.from_iterable(by_path.values())}
+        # By the id of a deletion, that of the entry with which its file goes on.
+        links = {deletion: creation for creation, deletion in self._followed.items() if creation in stays}
+        for at_path in by_path.values():
+            for earlier, later in pairwise(at_path):
+                if self._is_written_again(earlier[-1], later[0]):
+                    links[_id(earlier[-1])] = _id(later[0])
+        lineages = []
+        continuations = set(links.values())
+        for start in sorted(stays, key=lambda start: (start in continuations, start)):
+            route = []
+            following = start
+            while following in stays:
+                route.append(stays.pop(following))
+                following = links.get(_id(route[-1][-1]), 0)
+            if route:
+                lineages.append(self._joined(route, by_path))
+        return lineages
+
+    def _stays_by_path(self, first_ids: Mapping[str, int]) -> dict[str, list[_Stay]]:
+        """Read these paths, and those to which their files were renamed."""
+        by_path: dict[str, list[_Stay]] = {}
+        read_from: dict[str, int] = {}
+        waiting = deque(sorted(first_ids.items()))
         while waiting:
-            change = waiting.popleft()
-            # A new file at the old path ends the lineage, unless an undo has put this one back there.
-            is_last = not waiting or bool(waiting[0].stored and waiting[0].stored.entry.undone)
-            creation = self._successor(changes, change) if is_last else None
-            if creation and change.stored and creation.id > (found[-1].stored.id if found else 0):
-                self._followed[creation.id] = change.stored.id
-                found.append(Rename(change.before.path, creation.path, creation, self._is_committed(creation)))
-                waiting = deque(self._changes(creation.path, creation.id))
-                change = Change(change.before, waiting.popleft().after, creation)
-            changes.append(change)
-            if found and change.stored:
-                self.continued.add(change.stored.id)
-        return Lineage(changes, found)
+            path, first_id = waiting.popleft()
+            if path in read_from and read_from[path] <= first_id:
+                continue
+            read_from[path] = first_id
+            by_path[path] = _split_after_deletions(self._changes(path, first_id))
+            for stay in by_path[path]:
+                if creation := self._successor(stay[:-1], stay[-1]):
+                    self._followed[creation.id] = _id(stay[-1])
+                    waiting.append((creation.path, creation.id))
+        return by_path
+
+    def _is_written_again(self, deletion: Change, creation: Change) -> bool:
+        """Is the next file at a path the deleted one, rather than another that has taken its name?"""
+        if _id(creation) in self._followed:
+            return False
+        was_renamed = _id(deletion) in self._followed.values()
+        return not was_renamed or self._is_same_file(deletion.before, creation.after)
+
+    def _joined(self, route: Sequence[_Stay], by_path: Mapping[str, list[_Stay]]) -> Lineage:
+        changes = list(route[0])
+        renames = []
+        for arrival, *rest in route[1:]:
+            old, creation = changes[-1].before, arrival.stored
+            if creation and creation.path != old.path:
+                renames.append(Rename(old.path, creation.path, creation, self._is_committed(creation)))
+                changes[-1] = Change(old, arrival.after, creation)
+            else:
+                changes.append(arrival)
+            changes += rest
+        return Lineage(changes, renames, is_replaced=route[-1] is not by_path[changes[-1].after.path][-1])
 
     def _changes(self, path: str, first_id: int) -> list[Change]:
         entries = self._work.store.entries_of(self._work.worktree, path)
@@ -145,12 +192,14 @@ class Lineages:
         candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]
         name = deletion.path.rpartition("/")[2]
         candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, _distance(stored, deletion)))
-        old_texts = self._texts(old)
         for stored in candidates[:_MAX_CANDIDATES]:
-            new_texts = self._texts(self._versions.change(stored).after)
-            if line_matching.kept_share(old_texts, new_texts) >= line_matching.RENAME_SHARE:
+            if self._is_same_file(old, self._versions.change(stored).after):
                 return stored
         return None
+
+    def _is_same_file(self, old: Version, new: Version) -> bool:
+        """By Git's measure for a rename."""
+        return line_matching.kept_share(self._texts(old), self._texts(new)) >= line_matching.RENAME_SHARE
 
     def _may_follow(self, creation: Stored, deletion: Stored) -> bool:
         is_taken = self._followed.get(creation.id, deletion.id) != deletion.id
@@ -166,11 +215,11 @@ class Lineages:
         return self._is_in_head(creation.path) and not (creation.entry.before and self.has_same_head(creation))
 
     def _is_in_head(self, path: str) -> bool:
-        return self._work.tree.objects.entry(self._head, path) is not None
+        return index.file_at(self._work.tree, self._head, path) is not None
 
     def has_same_head(self, stored: Stored) -> bool:
         """Has HEAD the same version of this path as when the change was made?"""
-        entry = self._work.tree.objects.entry(self._head, stored.path)
+        entry = index.file_at(self._work.tree, self._head, stored.path)
         return (stored.entry.at_head or "").partition(" ")[2] == (entry.id if entry else "")
 
     def _texts(self, version: Version) -> list[bytes]:
@@ -188,6 +237,19 @@ class Lineages:
         for stored in self._arrivals:
             by_blob[stored.entry.after.blob].append(stored)
         return by_blob
+
+
+def _id(change: Change) -> int:
+    return change.stored.id if change.stored else 0
+
+
+def _split_after_deletions(changes: Sequence[Change]) -> list[_Stay]:
+    stays: list[_Stay] = []
+    for change in changes:
+        if not stays or not stays[-1][-1].after.mode:
+            stays.append([])
+        stays[-1].append(change)
+    return stays
 
 
 def _distance(creation: Stored, deletion: Stored) -> tuple[bool, int]:

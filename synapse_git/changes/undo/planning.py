@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from typing import NamedTuple
 
@@ -13,11 +13,21 @@ from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.undo import by_turn, by_writer, hidden_content, ignored_files, others_lines, rewinds
+from synapse_git.changes.undo import (
+    by_turn,
+    by_writer,
+    hidden_content,
+    ignored_files,
+    others_lines,
+    plan_checks,
+    rewinds,
+)
 from synapse_git.changes.undo import newest as undo_newest
 from synapse_git.changes.undo import steps as undo_steps
+from synapse_git.changes.undo import trails as undo_trails
 from synapse_git.changes.undo.request import Left, Request, Updated
 from synapse_git.changes.undo.steps import Proposal, Step
+from synapse_git.changes.undo.trails import Trail
 from synapse_git.changes.undo.turn_choice import ChosenTurns
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Work, names_of
@@ -34,7 +44,7 @@ class Plan(NamedTuple):
     """If there are ``obstacles``, no step may be taken unless the undo is forced. ``left``: these stay in any case.
 
     ``turns``: None for the undo of a writer. ``guessed``: the paths with changes that are only probably the writer's.
-    ``cuts``: what was checked for ties.
+    ``cuts``: what was checked for ties. ``trails``: by path. ``with_markers``: the paths that get conflict markers.
     """
 
     steps: list[Step]
@@ -44,7 +54,9 @@ class Plan(NamedTuple):
     guessed: set[str]
     strip: Strip
     turns: ChosenTurns | None
-    cuts: Sequence[Cut] = ()
+    cuts: Sequence[Cut]
+    trails: Mapping[str, Trail]
+    with_markers: set[str]
 
     @property
     def is_empty(self) -> bool:
@@ -62,16 +74,23 @@ def plan(work: Work, request: Request) -> Plan:
         turns = ChosenTurns(work, request, first)
         strip: Strip = turns.strip
         proposal = by_turn.propose(work, turns, request, inherited=inherited)
+        trails = undo_trails.of_turns(work, request, turns)
         if not request.force:
             others_lines.check(work, request.writer, proposal)
+            plan_checks.refuse_deleting_earlier_files(trails, proposal)
         ignored = ignored_files.propose(work, turns, request.pathspecs, proposal)
     else:
         strip = by_writer.stripper(request, inherited=inherited)
         proposal = by_writer.propose(work, request, strip)
+        trails = undo_trails.of_writer(work, request, strip)
         rewinds.apply(work, request, strip, proposal)
         undo_newest.apply(work, strip, proposal)
     _check_filters(work, proposal, force=request.force)
     _check_databases(work, proposal)
+    plan_checks.refuse_blocked_paths(work, proposal)
+    with_markers = plan_checks.with_returning_markers(work, proposal)
+    if not request.force:
+        plan_checks.leave_resolutions(work, with_markers, proposal)
     cuts: list[Cut] = []
     if request.force:
         proposal.obstacles = [obstacle for obstacle in proposal.obstacles if obstacle.why != "unverified"]
@@ -81,7 +100,9 @@ def plan(work: Work, request: Request) -> Plan:
         ties = [tie for tie in divide(work, cuts) if tie.reason not in DOUBTS or not request.ignores_names]
         proposal.obstacles += [_obstacle(tie, turns) for tie in ties]
     steps = [_with_places(step, proposal) for step in proposal.steps.values()]
-    return Plan(steps, proposal.obstacles, proposal.left, ignored, proposal.guessed, strip, turns, cuts)
+    return Plan(
+        steps, proposal.obstacles, proposal.left, ignored, proposal.guessed, strip, turns, cuts, trails, with_markers
+    )
 
 
 def earlier_turn(work: Work, request: Request, turns: ChosenTurns) -> int:

@@ -23,6 +23,9 @@ Why = Literal[
     "unverified",
     "committed",
     "written_again",
+    "name_taken",
+    "existed_before",
+    "conflict_markers",
 ]
 
 
@@ -64,7 +67,7 @@ class Done(msgspec.Struct, frozen=True):
     """``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
 
     ``kept``: `recover` can reverse it. ``writers``: whose changes it still has; None in a dry run.
-    ``guessed``: some of what is undone is only probably the writer's.
+    ``guessed``: some of what is undone is only probably the writer's. ``conflict_markers``: it has those again.
     """
 
     path: str
@@ -72,6 +75,7 @@ class Done(msgspec.Struct, frozen=True):
     kept: bool = True
     writers: Sequence[str] | None = None
     guessed: bool = False
+    conflict_markers: bool = False
 
 
 class Left(msgspec.Struct, frozen=True):

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from synapse_git.changes.dividing.cuts import Cut
+from synapse_git.changes.plumbing.index import file_at
+from synapse_git.changes.turns.file_versions import Version
 from synapse_git.changes.undo.request import Left
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
@@ -14,6 +16,7 @@ from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Copy, Entry, FileState, Place
+from synapse_git.repo import refs
 
 ONE_PIECE = "Git converts it with a filter, so it cannot be divided. Undo the writers who changed it later first"
 
@@ -24,7 +27,7 @@ class Step(NamedTuple):
     ``raw``: the target is in the worktree's form, not in the one that Git stores.
     ``lines``: the line owners before, if it is text. ``owned``: the owners afterwards, if they are known.
     ``heir``: otherwise, whose the lines are that come back.
-    ``moves_to``: the path whose step takes over the content of this deleted file.
+    ``moves_to``: the path whose step takes over the content that this file has now.
     ``places``: where a divided text changes.
     """
 
@@ -69,6 +72,24 @@ class Proposal:
 
     def add(self, step: Step) -> None:
         self.steps[step.path] = step
+
+    def withdraw(self, path: str) -> None:
+        """Leave this file as it is, and every file that would exchange a name with it."""
+        step = self.steps.pop(path, None)
+        if step is None:
+            return
+        self.cuts.pop(path, None)
+        self.earlier.pop(path, None)
+        sources = [other.path for other in self.steps.values() if other.moves_to == path]
+        for linked in (step.moves_to, *sources):
+            self.withdraw(linked)
+
+
+def present_version(work: Work, path: str) -> Version:
+    """The file as the history has last seen it. Raises: CheckoutError."""
+    if state := work.store.file(work.worktree, path):
+        return Version.of_copy(path, state.copy)
+    return Version.of_git(path, file_at(work.tree, refs.head(work.tree.git_dir), path))
 
 
 def load(work: Work, copy: Copy) -> Blob | None:

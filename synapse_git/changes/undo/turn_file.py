@@ -13,14 +13,15 @@ from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version, Write
 from synapse_git.changes.undo import newest
 from synapse_git.changes.undo.lineages import Lineage
+from synapse_git.changes.undo.placing import UndoneFile
 from synapse_git.changes.undo.request import Left
-from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Span, Step
+from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Span, present_version
 from synapse_git.changes.undo.turn_choice import UNDO, ChosenTurns
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo import refs
 
@@ -51,14 +52,13 @@ class TurnFile:
         self._is_undone = False
         # Is it known that HEAD has none of the replayed changes of the turns?
         self._is_uncommitted = False
-        self._state = state = work.store.file(work.worktree, self.path)
+        self._state = work.store.file(work.worktree, self.path)
+        self._now = present_version(work, self.path)
+        if lineage.is_replaced:
+            self._now = Version(self.path)
         self._changes = lineage.changes
         head = refs.head(work.tree.git_dir)
         self._head = Version.of_git(first_path, index.file_at(work.tree, head, first_path))
-        if state:
-            self._now = Version.of_copy(self.path, state.copy)
-        else:
-            self._now = Version.of_git(self.path, index.file_at(work.tree, head, self.path))
         self._head_then, heads = self._head, {self._head}
         if not lineage.renames or first_path != lineage.paths[0]:  # otherwise HEAD is as it was
             entries = [change.stored for change in lineage.changes if change.stored]
@@ -76,26 +76,29 @@ class TurnFile:
     def has_inherited_lines(self) -> bool:
         return bool(self._state and any(owner.inherited for owner in self._state.ownership.owners))
 
-    def propose(self, proposal: Proposal, *, force: bool) -> None:
+    def propose(self, proposal: Proposal, *, force: bool) -> UndoneFile | None:
+        """What the file becomes, or None if it stays. Its cut, and any reason why it stays, go into ``proposal``."""
         if self._state and self._state.ignored:
-            return
-        known = len(proposal.steps), len(proposal.obstacles), len(proposal.left)
+            return None
+        result = None
+        known = len(proposal.obstacles), len(proposal.left)
         if renamers := self._later_renamers():
             proposal.obstacles.append(self._chosen.built_on(self.path, renamers, detail="the file was renamed again"))
         elif changes := self._uncommitted_changes():
-            self._propose(proposal, changes, force=force)
+            result = self._propose(proposal, changes, force=force)
             self._is_uncommitted &= self._own_changes(changes) == self._own_changes(self._changes)
         if self._changes[-1].moved == "stash" and self._head_then.mode and not self._head.mode:
             # Commits have renamed the file, and a pop has put the lines there.
             proposal.left.append(Left(self.path, "written_again"))
         elif self._is_partly_committed():
             proposal.left.append(Left(self.path, "committed"))
-        is_explained = self._is_undone or known != (len(proposal.steps), len(proposal.obstacles), len(proposal.left))
+        is_explained = result or self._is_undone or known != (len(proposal.obstacles), len(proposal.left))
         if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
             proposal.obstacles.append(Left(self.path, "written_again"))
         # Git's version stands in for each one that was clean, since the history has no copy of those.
         if any(change.before.in_git or change.after.in_git for change in self._changes):
             proposal.from_git.add(self.path)
+        return result
 
     def _is_partly_committed(self) -> bool:
         if any(rename.is_committed and self._chosen.includes(rename.stored) for rename in self._lineage.renames):
@@ -116,17 +119,17 @@ class TurnFile:
             changes = [*dropwhile(lambda change: not self._chosen.includes(change.stored), changes)]
         return self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1]
 
-    def _propose(self, proposal: Proposal, changes: Sequence[Change], *, force: bool) -> None:
+    def _propose(self, proposal: Proposal, changes: Sequence[Change], *, force: bool) -> UndoneFile | None:
         path, chosen, load = self.path, self._chosen, self._versions.load
         first, now = load(changes[0].before), load(self._now)
         if first is None or now is None:
             proposal.obstacles.append(Left(path, "no_copy"))
-            return
+            return None
         writes = file_versions.without_detours(first, map(self._write, changes))
         writers = frozenset(write.writer for write in writes)
         others = chosen.strip(writers)
         if others == writers and self._earlier_path() == path:
-            return
+            return None
         lines = None if self._is_filtered else file_versions.replayed(first, writes)
         if lines is not None:
             # The undo of an earlier turn has left no entry here if a later turn had already deleted its lines.
@@ -134,26 +137,27 @@ class TurnFile:
             if others <= {UNDO, *self._undone} and not chosen.strip(line_owners.owners(lines)):
                 others = NOBODY
         if not others and (not self._head_has_moved or lines is None):
-            self._add_steps(proposal, first, lines, changes[0].stored and Span.before(changes[0].stored.entry))
-            if lines is not None:
+            if lines is not None and not self._lineage.is_replaced:
                 selection = separation.Selection(lines, [not line.added_by for line in lines])
                 proposal.cuts[path] = self._cut(first, first, now, selection, is_earlier=True)
-        elif self._is_filtered:
+            return self._becomes(first, lines, changes[0].stored and Span.before(changes[0].stored.entry))
+        if self._is_filtered:
             proposal.obstacles.append(Left(path, "filtered", chosen.names_of(others), detail=ONE_PIECE))
-        elif not self._divide(proposal, lines, first, writes, force=force):
-            proposal.obstacles.append(chosen.built_on(path, others))
+            return None
+        return self._divide(proposal, lines, first, writes, force=force)
 
     def _divide(
         self, proposal: Proposal, lines: list[Line] | None, first: Blob, writes: Sequence[Write], *, force: bool
-    ) -> bool:
-        """Take the turns out from among later changes. False if the file is one piece for that."""
+    ) -> UndoneFile | None:
+        """Take the turns out from among later changes. A file that is one piece is an obstacle."""
         now = self._versions.load(self._now) or MISSING
         others = self._chosen.strip(frozenset(write.writer for write in writes))
         if lines is not None and self._head_has_moved:
             replayed, lines = lines, self._since_clean(lines) or self._uncommitted(lines)
             self._is_uncommitted = lines is not None and self._own_lines(lines) == self._own_lines(replayed)
         if lines is None or not now.mode or (not first.mode and self._needs_its_creation(others, force=force)):
-            return False
+            proposal.obstacles.append(self._chosen.built_on(self.path, others))
+            return None
         lines = [*self._without_undone(lines)]
         remainder = separation.without(lines, self._chosen.strip)
         is_mode_known = first.mode and not self._head_has_moved and self._work.records_modes
@@ -163,10 +167,10 @@ class TurnFile:
         cut = self._cut(first, target, now, remainder.selection, is_earlier=is_head)
         if not is_head and (rest := self._way_back(cut, first, writes)):
             target, cut = Blob(mode, rest.content), dataclasses.replace(cut, is_earlier=True)
-        if target != now or self._earlier_path() != self.path:
-            self._add_steps(proposal, target, lines)
         proposal.cuts[self.path] = cut
-        return True
+        if target == now and self._earlier_path() == self.path:
+            return None
+        return self._becomes(target, lines)
 
     def _way_back(self, cut: Cut, first: Blob, writes: Sequence[Write]) -> separation.Remainder | None:
         """The version before the turns, without what was undone since. None if anybody's later change stays."""
@@ -197,16 +201,10 @@ class TurnFile:
             path = rename.old
         return path
 
-    def _add_steps(self, proposal: Proposal, target: Blob, lines: list[Line] | None, span: Span | None = None) -> None:
-        """``span``: when the file was ``target``, if it ever was."""
-        path, heir = self._earlier_path(), Writer((self._chosen.agent,))
-        if path == self.path:
-            proposal.add(Step(path, self._state, target, raw=True, lines=lines, heir=heir))
-        else:
-            proposal.add(Step(self.path, self._state, MISSING, raw=True, heir=heir, moves_to=path))
-            proposal.add(Step(path, self._work.store.file(self._work.worktree, path), target, raw=True, heir=heir))
-        if span:
-            proposal.earlier |= dict.fromkeys((path, self.path), span)
+    def _becomes(self, target: Blob, lines: list[Line] | None, span: Span | None = None) -> UndoneFile:
+        source = self.path if self._now.mode else ""
+        destination = self._earlier_path() if target.mode else ""
+        return UndoneFile(source, destination, target, lines, span)
 
     def _cut(self, first: Blob, target: Blob, now: Blob, selection: separation.Selection, *, is_earlier: bool) -> Cut:
         paths = Paths(

@@ -77,8 +77,9 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         if request.dry_run:
             return outcome._replace(left=_sorted(left), preview=_preview(work, writes, plan))
         copies = {write.step.path: write.copy for write in writes}
+        targets = {write.step.path: write.target for write in writes}
         unstaging = Unstaging(work, files, staged, plan.strip, request.acting)
-        unstaging.begin([write.step for write in writes])
+        unstaging.begin([write.step for write in writes], targets, plan.trails)
         exact = {write.step.path: _with_exact_owners(write.step, files.get(write.step.path)) for write in writes}
         written = _write(work, writes, left)
         undo_id = _record(recorder, request, written, copies, cause_of, outcome.turns)
@@ -87,7 +88,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         unstaging.end([step.path for step in written])
     done, unstaged = [], []
     for path in sorted(step.path for step in written):
-        done.append(Done(path, _result(work, path), _is_kept(copies[path]), _writers(work, path), path in plan.guessed))
+        done.append(_done(plan, path, _result(work, path), copies[path], _writers(work, path)))
         if path in unstaging.kept_at:
             unstaged.append(Unstaged(path, unstaging.kept_at[path]))
     return outcome._replace(done=done, left=_sorted(left), unstaged=unstaged, id=undo_id if done else "")
@@ -99,6 +100,10 @@ def _outcome_so_far(work: Work, request: Request, plan: Plan) -> Outcome:
     earlier_turn = planning.earlier_turn(work, request, plan.turns) if plan.is_empty else 0
     numbers = [turn.number for turn in plan.turns.turns]
     return Outcome([], [], plan.ignored, turns=numbers, earlier_turn=earlier_turn)
+
+
+def _done(plan: Plan, path: str, result: Result, copy: Copy, writers: Sequence[str] | None = None) -> Done:
+    return Done(path, result, _is_kept(copy), writers, path in plan.guessed, path in plan.with_markers)
 
 
 def _sorted(left: Sequence[Left]) -> list[Left]:
@@ -114,9 +119,7 @@ def _preview(work: Work, writes: Sequence[_Write], plan: Plan) -> Preview:
         is_ignored = step.state.ignored if step.state else step.path in ignored and not base
         is_clean = base and base.mode == target.mode and (step.target is None or has_content(base, target.content))
         result: Result = "restored" if is_ignored else "clean" if is_clean else "modified"
-        done.append(
-            Done(step.path, result if target.mode else "deleted", _is_kept(copy), guessed=step.path in plan.guessed)
-        )
+        done.append(_done(plan, step.path, result if target.mode else "deleted", copy))
         if not is_ignored and not work.is_hidden(step.path) and (standing := undo_steps.load(work, copy)):
             sides[step.path] = standing, target
     return Preview(done, patches.between(work.tree, sides, patches.TO_READ))

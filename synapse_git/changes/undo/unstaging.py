@@ -8,7 +8,9 @@ from collections.abc import Collection, Mapping, Sequence
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo.moved_entries import MovedEntries
 from synapse_git.changes.undo.steps import Step
+from synapse_git.changes.undo.trails import Trail
 from synapse_git.changes.work import separation, staged_versions, worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.work.separation import Strip
@@ -40,18 +42,23 @@ class Unstaging:
         self._unstaged: set[str] = set()
         self._whole: set[str] = set()
 
-    def begin(self, steps: Sequence[Step]) -> None:
-        """Call it before the files change. After a kill, a second undo finds only what the files still have."""
-        steps = [step for step in steps if (file := self._files.get(step.path)) and self._is_staged(file)]
+    def begin(self, steps: Sequence[Step], targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
+        """Call it before the files change. After a kill, a second undo finds only what the files still have.
+
+        ``targets``: by path, what each step writes, in the worktree's form.
+        """
         if not steps:
             return
-        entries: dict[str, TreeEntry | None] = {}
         contents: dict[str, tuple[int, bytes]] = {}
         with index.private_copy(self._work.tree) as real:
-            listed = real.git("ls-files", "--modified", "-z", "--", *uncommitted.specs([step.path for step in steps]))
+            moved = MovedEntries(self._work, real, targets, trails)
+            entries = moved.corrections()
+            listed = real.git("ls-files", "--modified", "-z", "--", *uncommitted.specs(targets))
             modified = set(map(repo_paths.from_bytes, listed.split(b"\0")))
             for step in steps:
-                file, entry = self._files[step.path], self._staged.get(step.path)
+                file, entry = self._files.get(step.path), self._staged.get(step.path)
+                if file is None or entry == file.base or step.path in entries or moved.is_in_place(step.path):
+                    continue
                 if entry is None:  # a staged deletion is the writer's only if the file is gone too
                     entries |= {} if file.mode else {step.path: file.base}
                 elif file.mode and (step.path not in modified or _is_same(entry, file)):
@@ -62,10 +69,11 @@ class Unstaging:
                         entries[step.path] = file.base
                     else:
                         contents[step.path] = rest.mode, rest.content
-            real.put(entries)
-            real.put_contents(contents)
-            real.install()
-        self._unstaged = {*entries, *contents}
+            if entries or contents:
+                real.put(entries)
+                real.put_contents(contents)
+                real.install()
+        self._unstaged = {*entries, *contents}.intersection(targets)
 
     def end(self, written: Collection[str]) -> None:
         """Stage again what the others have in files that were staged whole, and all of the files that stayed."""
@@ -74,20 +82,17 @@ class Unstaging:
         entries = {path: self._staged.get(path) for path in self._unstaged.difference(written)}
         for path in written:
             file, entry = self._files.get(path), self._staged.get(path)
-            if entry and (file is None or entry == file.base):
+            if entry and path not in self._unstaged and (file is None or entry == file.base):
                 entries[path] = entry  # drops the cached size, which line endings may have changed
         changed = {path: file for path in self._whole.intersection(written) if (file := self._work.file(path))}
         with index.private_copy(self._work.tree) as real:
-            real.put(entries | {path: None for path, file in changed.items() if not file.mode})
+            real.put(entries)
             real.add(path for path, file in changed.items() if file.mode)
             real.refresh()
             real.install()
 
     def _is_undone(self, owners: Writers) -> bool:
         return bool(owners) and not self._strip(owners)
-
-    def _is_staged(self, file: FileWork) -> bool:
-        return self._staged.get(file.path) != file.base
 
     def _rest(self, step: Step, file: FileWork, entry: TreeEntry) -> Blob | None:
         """What remains of a staged version that is not the file's. None: all of it. No content: HEAD's entry."""

@@ -92,7 +92,8 @@ def write(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot, 
     full = tree.full(path)
     _make_parents(tree, path, model.private)
     if os.path.isdir(full) and not os.path.islink(full):
-        os.rmdir(full)
+        for folder, _, _ in os.walk(full, topdown=False):
+            os.rmdir(folder)
     mode = blob.mode if stat.S_ISLNK(blob.mode) else stat.S_IFREG | _permissions(full, blob.mode, model.mode)
     replacer.replace(full, standing, NewFile(mode, blob.content or b""))
 

@@ -1,0 +1,83 @@
+"""What the undone changes did to each path, read straight from the entries, without line owners or renames."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from itertools import takewhile
+from typing import NamedTuple
+
+from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.turn_choice import ChosenTurns
+from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.changes.work.separation import Strip
+from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import Stored
+from synapse_git.repo import refs
+
+
+class Trail(NamedTuple):
+    """``own``: the undone changes of a path, oldest first. ``others``: all other changes since the first of them."""
+
+    own: Sequence[Entry]
+    others: Sequence[Entry]
+
+    @property
+    def must_exist(self) -> bool:
+        """Did the file exist before, and has no other writer, undo or commit had a chance to remove it since?"""
+        first = self.own[0]
+        if any(entry.undone or not entry.after.mode for entry in self.others):
+            return False
+        if any(entry.at_head != first.at_head for entry in (*self.own, *self.others)):
+            return False
+        if first.before:
+            return bool(first.before.mode) and not first.before.is_mount_point
+        return bool(first.at_head)
+
+    @property
+    def is_round_trip(self) -> bool:
+        """Is the path as it was before, although nobody else has changed it?"""
+        first, last = self.own[0], self.own[-1]
+        if self.others or first.at_head != last.at_head:
+            return False
+        if first.before is None:
+            return last.clean
+        return (first.before.mode, first.before.blob) == (last.after.mode, last.after.blob)
+
+    @property
+    def has_removal(self) -> bool:
+        """Was the file deleted or moved away at some point, if only within one call?"""
+        return any(not entry.after.mode or entry.reason.startswith(("git rm", "git mv")) for entry in self.own)
+
+
+def of_turns(work: Work, request: Request, chosen: ChosenTurns) -> dict[str, Trail]:
+    """By path. Raises: CheckoutError."""
+    named = work.store.entries_naming(chosen.agent, chosen.start, chosen.end)
+    return _by_path(work, request, [*filter(chosen.includes, named)])
+
+
+def of_writer(work: Work, request: Request, strip: Strip) -> dict[str, Trail]:
+    """By path, for an agent's changes since HEAD last moved. Raises: CheckoutError."""
+    since = max((move.at for move in refs.head_log(work.tree.git_dir, 1)), default=0)
+    own = []
+    for stored in work.store.entries_naming(request.writer, since, math.inf):
+        entry = stored.entry
+        if entry.writer.agents and not entry.undone and not strip(frozenset({entry.author})):
+            own.append(stored)
+    return _by_path(work, request, own)
+
+
+def _by_path(work: Work, request: Request, undone: Sequence[Stored]) -> dict[str, Trail]:
+    by_path: dict[str, list[Stored]] = {}
+    for stored in undone:
+        is_here = stored.worktree == work.worktree and matches(stored.path, request.pathspecs)
+        if is_here and not stored.entry.ignored and not work.is_hidden(stored.path):
+            by_path.setdefault(stored.path, []).append(stored)
+    return {path: _trail(work, own) for path, own in by_path.items()}
+
+
+def _trail(work: Work, own: Sequence[Stored]) -> Trail:
+    first, own_ids = own[0], {stored.id for stored in own}
+    later = takewhile(lambda stored: stored.id > first.id, work.store.entries_of(work.worktree, first.path))
+    others = [stored.entry for stored in later if stored.id not in own_ids]
+    return Trail([stored.entry for stored in own], others[::-1])
