@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.changes.dividing import git_merge, moved_blocks, names, touching
+from synapse_git.changes.dividing import git_merge, layout, moved_blocks, names, touching
 from synapse_git.changes.dividing.cuts import Cut, Tie
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
 from synapse_git.changes.work import moves, separation
@@ -52,7 +52,10 @@ def _in_one_file(work: Work, cut: Cut) -> list[Tie]:
 
 
 def _by_units(cut: Cut, versions: EarlierVersions) -> list[Tie]:
-    ties = dict(touching.ties(cut))
+    ties = {}
+    for block, tie in touching.ties(cut):
+        if tie.reason == "rewrite" or not layout.is_all_that_stays(cut, block):
+            ties[block] = tie
     new = versions.new_places(block for block, tie in ties.items() if tie.reason != "rewrite")
     return [tie for block, tie in ties.items() if tie.reason == "rewrite" or block in new]
 
@@ -65,6 +68,8 @@ def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Tie]:
         blocks = [range(runs[0].start, runs[-1].stop)]
     ties = []
     for block in versions.new_places(block for block in blocks if _is_mixed(cut, block)):
+        if layout.is_all_that_stays(cut, block):
+            continue
         kept, left_out = versions.out_of_order(*cut.sides(block))
         ties.append(Tie(cut.path, cut.line_number(block.start), "unparsed", kept, left_out, _UNPARSED))
     return ties

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from synapse_git.changes.dividing import file_cuts
 from synapse_git.changes.dividing.cuts import Cut
+from synapse_git.changes.undo import added_layout
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Step
 from synapse_git.changes.work import separation
@@ -109,7 +110,7 @@ def _propose_one_piece(proposal: Proposal, file: FileWork, strip: Strip) -> None
 def _without_lines(proposal: Proposal, file: FileWork, strip: Strip) -> Step | None:
     """For a text file in which other writers' changes stay. None if it stays as it is."""
     lines = file.owned.lines or []
-    remainder = separation.without(lines, strip)
+    remainder = separation.without(added_layout.with_new_indentation(lines, strip), strip)
     marks = {owners for line in lines for owners in (line.added_by, line.removed_by)}
     if sharing := NOBODY.union(*(strip(owners) for owners in marks if strip(owners) != owners)):
         proposal.left.append(Left(file.path, "shared", names_of(sharing)))

@@ -18,7 +18,7 @@ from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.recording.reading import has_content
+from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 

@@ -27,6 +27,8 @@ def check(work: Work, agent: str, proposal: Proposal) -> None:
         lines = file.owned.lines if file and not file.is_filtered else None
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
+            if line.text in proposal.layout.get(path, ()):
+                continue
             if _is_others(line, agent) and not remaining[fingerprint(line.text)]:
                 proposal.obstacles.append(Left(path, "shared", names_of(line.added_by), number))
                 break

@@ -41,6 +41,12 @@ class Step(NamedTuple):
     moves_to: str = ""
     places: tuple[Place, ...] = ()
 
+    @property
+    def deletes(self) -> bool:
+        if self.target is None:
+            return not (self.state and self.state.base)
+        return not self.target.mode
+
 
 class Span(NamedTuple):
     """When a file had a version, in Unix seconds."""
@@ -60,6 +66,7 @@ class Proposal:
 
     ``earlier``: the files that go back to a version which they have really had, and when that was.
     ``from_git``: the files whose target comes from Git. ``guessed``: those with changes of a probable writer.
+    ``layout``: by path, the lines that go because others have only changed their layout.
     """
 
     steps: dict[str, Step] = field(default_factory=dict)
@@ -69,6 +76,7 @@ class Proposal:
     earlier: dict[str, Span] = field(default_factory=dict)
     from_git: set[str] = field(default_factory=set)
     guessed: set[str] = field(default_factory=set)
+    layout: dict[str, set[bytes]] = field(default_factory=dict)
 
     def add(self, step: Step) -> None:
         self.steps[step.path] = step

@@ -11,7 +11,7 @@ from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version, Write
-from synapse_git.changes.undo import newest
+from synapse_git.changes.undo import added_layout, newest
 from synapse_git.changes.undo.lineages import Lineage
 from synapse_git.changes.undo.placing import UndoneFile
 from synapse_git.changes.undo.request import Left
@@ -158,8 +158,9 @@ class TurnFile:
         if lines is None or not now.mode or (not first.mode and self._needs_its_creation(others, force=force)):
             proposal.obstacles.append(self._chosen.built_on(self.path, others))
             return None
-        lines = [*self._without_undone(lines)]
-        remainder = separation.without(lines, self._chosen.strip)
+        lines = self._with_layout(proposal, [*self._without_undone(lines)], writes)
+        indented = added_layout.with_new_indentation(lines, self._chosen.strip)
+        remainder = separation.without(indented, self._chosen.strip)
         is_mode_known = first.mode and not self._head_has_moved and self._work.records_modes
         mode = _others_mode(first, writes, others) if is_mode_known else now.mode
         target = Blob(mode, remainder.content) if remainder.content or first.mode else MISSING
@@ -171,6 +172,18 @@ class TurnFile:
         if target == now and self._earlier_path() == self.path:
             return None
         return self._becomes(target, lines)
+
+    def _with_layout(self, proposal: Proposal, lines: Sequence[Line], writes: Sequence[Write]) -> list[Line]:
+        """``lines``, in which the turns also own the layout that was added to their lines."""
+        strip = self._chosen.strip
+        written = MISSING
+        for write in takewhile(lambda write: not strip(frozenset({write.writer})), writes):
+            written = write.result or MISSING
+        result = added_layout.given_to_turns(lines, strip, written.content or b"")
+        proposal.layout[self.path] = {old.text for old, new in zip(lines, result, strict=True) if old != new}
+        if sharers := added_layout.sharers(result, strip):
+            proposal.left.append(Left(self.path, "shared", self._chosen.names_of(sharers)))
+        return result
 
     def _way_back(self, cut: Cut, first: Blob, writes: Sequence[Write]) -> separation.Remainder | None:
         """The version before the turns, without what was undone since. None if anybody's later change stays."""

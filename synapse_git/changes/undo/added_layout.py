@@ -1,0 +1,111 @@
+"""Give the undone turns the layout that a formatter has added to their lines, so that it goes with them. Pure.
+
+The replay already does so for a line that was only indented or wrapped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import groupby
+
+from synapse_git.changes.work import separation
+from synapse_git.changes.work.separation import Strip
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.line_matching import equal_pairs, indentation, strings, unwrapped
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writers
+
+
+def given_to_turns(lines: Sequence[Line], strip: Strip, written: bytes) -> list[Line]:
+    """The same lines, some with other owners. ``written``: the file as the turns left it, before anybody else wrote."""
+    result = list(lines)
+    for indexes in separation.blocks(lines):
+        block = lines[indexes.start : indexes.stop]
+        owners = line_owners.owners(block)
+        turns = owners - strip(owners)
+        if sharers(block, strip) and _is_only_rewrapped(block, written):
+            block = [_owned_by(line, turns) for line in block]
+        elif turns:
+            block = _with_blank_lines(block, turns)
+        result[indexes.start : indexes.stop] = block
+    return result
+
+
+def with_new_indentation(lines: Sequence[Line], strip: Strip) -> list[Line]:
+    """If somebody has indented the whole file anew, repeat that on the lines that the undo brings back."""
+    models = _reindented(lines, strip)
+    result = []
+    for line in lines:
+        is_returning = line.removed_by and not line.added_by and not strip(line.removed_by)
+        if is_returning and line.text.strip() and (model := models.get(indentation(line.text))):
+            text = indentation(model.text) + line.text.lstrip()
+            result += [line._replace(removed_by=model.added_by), Line(text, model.added_by, line.removed_by)]
+        else:
+            result.append(line)
+    return result
+
+
+def _reindented(lines: Sequence[Line], strip: Strip) -> dict[bytes, Line]:
+    """For each indentation that others have replaced by the same new one everywhere, a line that has the new one."""
+    old = [line for line in lines if not line.added_by and strip(line.removed_by)]
+    new = [line for line in lines if strip(line.added_by) and not line.removed_by]
+    pairs = [(line, line) for line in lines if not line_owners.is_changed(line)]
+    for at_old, at_new in equal_pairs([line.text.lstrip() for line in old], [line.text.lstrip() for line in new]):
+        pairs.append((old[at_old], new[at_new]))
+    outcomes: dict[bytes, dict[bytes, Line]] = {}
+    for before, after in pairs:
+        if before.text.strip():
+            outcomes.setdefault(indentation(before.text), {})[indentation(after.text)] = after
+    models = {}
+    for earlier, by_indentation in outcomes.items():
+        if earlier and earlier not in by_indentation and len(by_indentation) == 1:
+            (models[earlier],) = by_indentation.values()
+    return models
+
+
+def sharers(lines: Sequence[Line], strip: Strip) -> Writers:
+    """Who owns a line together with the turns, as after joining it with one of theirs."""
+    found = NOBODY
+    for line in lines:
+        others = strip(line.added_by)
+        if others != line.added_by and not line.removed_by:
+            found |= others
+    return found
+
+
+def _is_only_rewrapped(block: Sequence[Line], written: bytes) -> bool:
+    """Does the block have the text that the turns left, at the indentation of the lines that would come back?"""
+    now = b"".join(line_owners.current(block))
+    earlier = b"".join(line.text for line in block if not line.added_by)
+    text = unwrapped(now)
+    has_no_new_text = text in unwrapped(written) and set(strings(now)) <= set(strings(written))
+    kept_by_turns = [line.text for line in block if line.removed_by and line.text in written]
+    has_all_text = all(unwrapped(kept) in text for kept in kept_by_turns)
+    return has_no_new_text and has_all_text and indentation(now) == indentation(earlier)
+
+
+def _owned_by(line: Line, turns: Writers) -> Line:
+    return Line(line.text, line.added_by and turns, line.removed_by and turns)
+
+
+def _with_blank_lines(block: Sequence[Line], turns: Writers) -> list[Line]:
+    """New blank lines beside the turns' lines become theirs, unless they are also beside another writer's new text."""
+    earlier_texts = {unwrapped(line.text) for line in block if not line.added_by}
+    if any(not line.added_by and not line.text.strip() and line.removed_by - turns for line in block):
+        return list(block)  # they may be older blank lines, with other line ends or without trailing spaces
+    present = [index for index, line in enumerate(block) if not line.removed_by]
+
+    def is_others_blank(position: int) -> bool:
+        line = block[present[position]]
+        return not line.text.strip() and not line.added_by <= turns
+
+    result = list(block)
+    for is_blank, group in groupby(range(len(present)), is_others_blank):
+        run = list(group)
+        neighbours = [block[present[near]] for near in (run[0] - 1, run[-1] + 1) if 0 <= near < len(present)]
+        staying = [line for line in neighbours if not line.added_by <= turns]
+        is_beside_new_text = any(unwrapped(line.text) not in earlier_texts for line in staying)
+        if is_blank and staying != neighbours and not is_beside_new_text:
+            for index in present[run[0] : run[-1] + 1]:
+                result[index] = _owned_by(block[index], turns)
+    return result
