@@ -9,7 +9,7 @@ from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
 from synapse_git.changes.undo.request import Left
-from synapse_git.changes.undo.steps import Proposal, Step, present_version
+from synapse_git.changes.undo.steps import Proposal, present_version
 from synapse_git.changes.undo.trails import Trail
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import conflict_markers, line_matching
@@ -23,13 +23,13 @@ def refuse_deleting_earlier_files(trails: Mapping[str, Trail], proposal: Proposa
     refused = {obstacle.path for obstacle in proposal.obstacles}
     for path, step in proposal.steps.items():
         trail = trails.get(path)
-        if trail and trail.must_exist and _deletes(step) and path not in refused:
+        if trail and trail.must_exist and step.deletes and path not in refused:
             proposal.obstacles.append(Left(path, "existed_before", detail=_EXISTED))
 
 
 def refuse_blocked_paths(work: Work, proposal: Proposal) -> None:
     """A file cannot come back below another file that stays, or in place of a directory with such a file."""
-    deleted = {path for path, step in proposal.steps.items() if _deletes(step)}
+    deleted = {path for path, step in proposal.steps.items() if step.deletes}
     written = proposal.steps.keys() - deleted
     for path in sorted(written):
         for other in _files_in_the_way(work, path, written):
@@ -51,12 +51,6 @@ def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterat
     for folder, _, names in os.walk(full):
         for name in sorted(names):
             yield repo_paths.from_bytes(os.fsencode(os.path.relpath(f"{folder}/{name}", work.tree.root)))
-
-
-def _deletes(step: Step) -> bool:
-    if step.target is None:
-        return not (step.state and step.state.base)
-    return not step.target.mode
 
 
 def with_returning_markers(work: Work, proposal: Proposal) -> set[str]:

@@ -21,6 +21,7 @@ from synapse_git.changes.undo import (
     others_lines,
     plan_checks,
     rewinds,
+    sole_writer,
 )
 from synapse_git.changes.undo import newest as undo_newest
 from synapse_git.changes.undo import steps as undo_steps
@@ -73,18 +74,11 @@ def plan(work: Work, request: Request) -> Plan:
         first = turn_review.find(work.store, request.writer, request.turn or request.since or None)
         turns = ChosenTurns(work, request, first)
         strip: Strip = turns.strip
-        proposal = by_turn.propose(work, turns, request, inherited=inherited)
-        trails = undo_trails.of_turns(work, request, turns)
-        if not request.force:
-            others_lines.check(work, request.writer, proposal)
-            plan_checks.refuse_deleting_earlier_files(trails, proposal)
+        proposal, trails = _propose_turns(work, request, turns, inherited=inherited)
         ignored = ignored_files.propose(work, turns, request.pathspecs, proposal)
     else:
         strip = by_writer.stripper(request, inherited=inherited)
-        proposal = by_writer.propose(work, request, strip)
-        trails = undo_trails.of_writer(work, request, strip)
-        rewinds.apply(work, request, strip, proposal)
-        undo_newest.apply(work, strip, proposal)
+        proposal, trails = _propose_writer(work, request, strip)
     _check_filters(work, proposal, force=request.force)
     _check_databases(work, proposal)
     plan_checks.refuse_blocked_paths(work, proposal)
@@ -103,6 +97,30 @@ def plan(work: Work, request: Request) -> Plan:
     return Plan(
         steps, proposal.obstacles, proposal.left, ignored, proposal.guessed, strip, turns, cuts, trails, with_markers
     )
+
+
+def _propose_turns(
+    work: Work, request: Request, turns: ChosenTurns, *, inherited: bool
+) -> tuple[Proposal, dict[str, Trail]]:
+    proposal = by_turn.propose(work, turns, request, inherited=inherited)
+    trails = undo_trails.asked_for(undo_trails.of_turns(work, turns), request.pathspecs, proposal)
+    if not request.force:
+        others_lines.check(work, request.writer, proposal)
+        plan_checks.refuse_deleting_earlier_files(trails, proposal)
+    return proposal, trails
+
+
+def _propose_writer(work: Work, request: Request, strip: Strip) -> tuple[Proposal, dict[str, Trail]]:
+    proposal = by_writer.propose(work, request, strip)
+    rewinds.apply(work, request, strip, proposal)
+    undo_newest.apply(work, strip, proposal)
+    written = undo_trails.of_writer(work, request.writer, strip)
+    trails = undo_trails.asked_for(written, request.pathspecs, proposal)
+    persons = undo_trails.in_persons_files(work, trails)
+    sole_writer.apply(work, strip, persons, written, proposal)
+    if not request.force:
+        plan_checks.refuse_deleting_earlier_files(persons, proposal)
+    return proposal, trails
 
 
 def earlier_turn(work: Work, request: Request, turns: ChosenTurns) -> int:

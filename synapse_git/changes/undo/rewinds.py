@@ -63,7 +63,7 @@ def apply(work: Work, request: Request, strip: Strip, proposal: Proposal) -> Non
     for path in sorted(own | _written_since_last_commit(work, request)):
         file = files.get(path)
         tail = _tail(work, path, file, strip)
-        if path not in own and file is None and tail is None:
+        if path not in own and file is None and (tail is None or any(entry.victims for entry in tail.entries)):
             continue  # it is committed, or a loss for `recover`
         if tail and file and file.divisible_lines is None and path in own and (file.mode or path not in proposal.steps):
             _rewind_one_piece(work, file, tail, strip, proposal)

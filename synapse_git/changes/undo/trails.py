@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.steps import Proposal
 from synapse_git.changes.undo.turn_choice import ChosenTurns
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.changes.work.separation import Strip
+from synapse_git.history.storage import activity
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Stored
 from synapse_git.repo import refs
@@ -47,31 +48,49 @@ class Trail(NamedTuple):
     @property
     def has_removal(self) -> bool:
         """Was the file deleted or moved away at some point, if only within one call?"""
-        return any(not entry.after.mode or entry.reason.startswith(("git rm", "git mv")) for entry in self.own)
+        return any(not entry.after.mode or "git rm" in entry.reason for entry in self.own)
 
 
-def of_turns(work: Work, request: Request, chosen: ChosenTurns) -> dict[str, Trail]:
+def of_turns(work: Work, chosen: ChosenTurns) -> dict[str, Trail]:
     """By path. Raises: CheckoutError."""
     named = work.store.entries_naming(chosen.agent, chosen.start, chosen.end)
-    return _by_path(work, request, [*filter(chosen.includes, named)])
+    return _by_path(work, [*filter(chosen.includes, named)])
 
 
-def of_writer(work: Work, request: Request, strip: Strip) -> dict[str, Trail]:
+def of_writer(work: Work, agent: str, strip: Strip) -> dict[str, Trail]:
     """By path, for an agent's changes since HEAD last moved. Raises: CheckoutError."""
     since = max((move.at for move in refs.head_log(work.tree.git_dir, 1)), default=0)
     own = []
-    for stored in work.store.entries_naming(request.writer, since, math.inf):
+    for stored in work.store.entries_naming(agent, since, math.inf):
         entry = stored.entry
-        if entry.writer.agents and not entry.undone and not strip(frozenset({entry.author})):
+        if entry.writer.agents and not entry.undone and not strip(frozenset({entry.writer})):
             own.append(stored)
-    return _by_path(work, request, own)
+    return _by_path(work, own)
 
 
-def _by_path(work: Work, request: Request, undone: Sequence[Stored]) -> dict[str, Trail]:
+def asked_for(trails: Mapping[str, Trail], pathspecs: Collection[str], proposal: Proposal) -> dict[str, Trail]:
+    """Those of the named paths, and of the other names that their files have had."""
+    return {path: trail for path, trail in trails.items() if matches(path, pathspecs) or path in proposal.steps}
+
+
+def in_persons_files(work: Work, trails: Mapping[str, Trail]) -> dict[str, Trail]:
+    """Those that begin at a version without any agent's work, unless `adopt` may have changed the owners since."""
+    adopted_at = 0.0
+    for event in activity.read(work.store):
+        if event.action is activity.Action.ADOPTION:
+            adopted_at = max(adopted_at, event.at)
+    found = {}
+    for path, trail in trails.items():
+        first = trail.own[0]
+        if first.at > adopted_at and not any(owner.agents for owner in first.owners):
+            found[path] = trail
+    return found
+
+
+def _by_path(work: Work, undone: Sequence[Stored]) -> dict[str, Trail]:
     by_path: dict[str, list[Stored]] = {}
     for stored in undone:
-        is_here = stored.worktree == work.worktree and matches(stored.path, request.pathspecs)
-        if is_here and not stored.entry.ignored and not work.is_hidden(stored.path):
+        if stored.worktree == work.worktree and not stored.entry.ignored and not work.is_hidden(stored.path):
             by_path.setdefault(stored.path, []).append(stored)
     return {path: _trail(work, own) for path, own in by_path.items()}
 

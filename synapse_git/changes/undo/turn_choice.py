@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.undo.adopted_entries import AdoptedEntries
@@ -32,6 +36,7 @@ class ChosenTurns:
         self._adopted = AdoptedEntries(work, request.writer)
         self._by_writer = {Writer((f"turn {turn.number}",)): turn for turn in every}
         self._chosen = frozenset(Writer((f"turn {turn.number}",)) for turn in self.turns)
+        self._repairs = _repairs(request.writer, work.store.entries_naming(request.writer, self.start, self.end))
 
     def includes(self, stored: Stored | None) -> bool:
         return stored is not None and self._is_by_agent(stored) and self.start <= stored.entry.at < self.end
@@ -69,6 +74,24 @@ class ChosenTurns:
         return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)
 
     def _is_by_agent(self, stored: Stored) -> bool:
-        if not turn_review.is_by(self.agent, stored.entry) or self._request.spares(stored.entry.writer):
+        is_own = turn_review.is_by(self.agent, stored.entry) or stored.id in self._repairs
+        if not is_own or self._request.spares(stored.entry.writer):
             return False
         return self._adopted.new_writer(stored) is None
+
+
+def _repairs(agent: str, entries: Sequence[Stored]) -> set[int]:
+    """The ids of the ``entries`` in which the agent gave a path the version back that it had replaced there.
+
+    The history marks such a return of the others' work like a pop. But it may be one half of the agent's own rename.
+    """
+    replaced = set()
+    found = set()
+    for stored in entries:
+        entry, place = stored.entry, (stored.worktree, stored.path)
+        is_return = entry.moved == "pop" and (place, entry.after.blob) in replaced
+        if is_return and turn_review.is_by(agent, replace(entry, moved="")):
+            found.add(stored.id)
+        elif entry.victims and entry.before and turn_review.is_by(agent, entry):
+            replaced.add((place, entry.before.blob))
+    return found
