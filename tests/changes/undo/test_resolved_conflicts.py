@@ -1,0 +1,36 @@
+"""An undo brings conflict markers back only if it is forced, and then says so."""
+
+import pytest
+
+from tests.changes.undo.watched import Watched
+
+THEIRS = "git switch -qc other; echo theirs >>a; git commit -qam theirs; git switch -q -; echo mine >>a"
+RESOLVE = "perl -ni -e 'print unless /^[<=>]{7}/' a"
+# What the person does first, and the agent's calls up to the conflict.
+CONFLICTS = {
+    "autostash": ("true", ["git rebase -q --autostash other"]),
+    "pop": ("true", ["git stash -q", "git merge -q other", "git stash pop"]),
+    "merge": ("git commit -qam mine", ["git merge other"]),
+    "rebase": ("git commit -qam mine", ["git rebase other"]),
+    "before the turn": ("git commit -qam mine; git merge other || true", []),
+}
+
+
+@pytest.mark.parametrize("origin", CONFLICTS)
+def test_a_resolved_file_is_left_and_the_rest_is_undone(box, repo, origin):
+    first, calls = CONFLICTS[origin]
+    checkout = Watched(box, ("a", "b"), THEIRS, first)
+    checkout.turn(*calls, RESOLVE, "git add a", "echo more >>b")
+    later = checkout.files()
+
+    undo = box.synapse("undo", "--last")
+
+    assert checkout.differing(later) == ["b"], undo.out
+    assert undo.code == 1 and "a: a conflict was resolved here" in undo.out
+    [forced] = box.synapse("undo", "--last", "--force", "--json").json()["undone"]
+    assert forced["conflict_markers"] and "<<<<<<<" in (repo / "a").read_text()
+
+
+def test_markers_in_a_committed_example_are_no_conflict(box, repo):
+    example = r"printf '<<<<<<< a\n1\n=======\n2\n>>>>>>> b\n' | tee a >b; git commit -qam example"
+    Watched(box, ("a", "b"), example).check_round_trip(["git mv a c", "echo plain >b"], ["--last"])

@@ -1,0 +1,101 @@
+"""The undo of changes in which a name passes from one file to another."""
+
+import pytest
+
+from tests.changes.undo.watched import Watched
+from tests.faults.scale import variants
+
+COMMITTED = ("a", "b", "d/x", "d/y")
+YOURS = r"echo mine >>a; echo mine too >notes; : >empty; printf '\0' >picture"
+TURNS = {
+    "chain": ["git mv a old", "git mv b a"],
+    "stub": ["git mv a core", "echo stub >a"],
+    "aside and back": ["mv a aside", "echo more >>b", "mv aside a"],
+    "aside by Git, edited and back": ["git mv a Aside", "echo more >>Aside", "mv Aside a"],
+    "swap": ["git mv a aside", "git mv b a", "git mv aside b"],
+    "removed and written again": ["git rm -q b", "echo again >b"],
+    "directory": ["git mv d e", "mkdir d", "git mv e/x d/y"],
+    "module to package": ["git mv a aside", "mkdir -p a/unused", "git mv aside a/init"],
+    "untracked chain": ["mv notes old", "mv empty notes", "mv picture empty"],
+    "untracked aside and back": ["mkdir t", "mv notes empty picture t", "echo more >>b", "mv t/* ."],
+    "untracked filled": ["echo text >empty", "echo text >notes"],
+}
+
+
+@pytest.mark.parametrize("form", variants(["--last", "claude-1"], short=["--last"]))
+@pytest.mark.parametrize("in_one_call", variants([False, True], short=[False]))
+@pytest.mark.parametrize("turn", TURNS)
+def test_every_file_gets_its_name_back_and_nothing_is_staged(box, repo, turn, in_one_call, form):
+    calls = [" && ".join(TURNS[turn])] if in_one_call else TURNS[turn]
+    Watched(box, COMMITTED, YOURS).check_round_trip(calls, [form])
+
+
+@pytest.mark.parametrize(
+    ("turn", "edited", "earlier_name"),
+    [
+        ("chain", "a", "b"),
+        ("chain", "old", "a"),
+        ("stub", "core", "a"),
+        ("swap", "a", "b"),
+        ("aside and back", "a", "a"),
+    ],
+)
+def test_your_later_edit_goes_back_with_its_file(box, repo, turn, edited, earlier_name):
+    checkout = Watched(box, COMMITTED)
+    expected = checkout.files()
+    expected[earlier_name] = expected[earlier_name][0] + "later\n", False
+    checkout.turn(*TURNS[turn])
+    checkout.by_hand(f"echo later >>{edited}")
+    box.done("synapse-git", "undo", "--last")
+    assert (checkout.files(), checkout.staged()) == (expected, set())
+    assert "+later" in box.done("synapse-git", "diff", "you")
+
+
+def test_a_chain_across_turns_is_undone_turn_by_turn(box, repo):
+    checkout = Watched(box, COMMITTED, YOURS)
+    earlier = checkout.files()
+    for call in TURNS["chain"]:
+        checkout.turn(call)
+    later = checkout.files()
+    assert box.synapse("undo", "--turn", "1").code == 1
+    assert checkout.files() == later
+    box.done("synapse-git", "undo", "--turn", "2")
+    box.done("synapse-git", "undo", "--turn", "1")
+    assert (checkout.files(), checkout.staged()) == (earlier, set())
+
+
+@pytest.mark.parametrize(
+    ("yours", "sentence"),
+    [("echo mine >a", "another file has it now"), ("mkdir a; echo mine >a/notes", "a/notes is in the way")],
+)
+def test_a_name_that_you_have_taken_stops_the_undo(box, repo, yours, sentence):
+    checkout = Watched(box, COMMITTED)
+    checkout.turn("git mv a new", "echo more >>b")
+    checkout.by_hand(yours)
+    later = checkout.files()
+    for options in (["--dry-run"], []):
+        refusal = box.synapse("undo", "--last", *options)
+        assert refusal.code == 1 and sentence in refusal.out + refusal.err
+        assert checkout.files() == later
+    box.synapse("undo", "--last", "--force")
+    assert checkout.differing(later) == ["b"]
+
+
+def test_half_of_a_chain_does_not_delete_a_file_that_existed_before(box, repo):
+    checkout = Watched(box, COMMITTED)
+    checkout.turn(*TURNS["chain"])
+    later = checkout.files()
+    refusal = box.synapse("undo", "--last", "--", "b")
+    assert refusal.code == 1 and "a: the undo would delete this file" in refusal.out
+    assert checkout.files() == later
+
+
+@pytest.mark.parametrize("form", ["--last", "claude-1"])
+@pytest.mark.parametrize("turn", variants(TURNS, short=["untracked chain"]))
+def test_your_later_edit_of_another_file_of_the_turn_changes_nothing_else(box, repo, turn, form):
+    checkout = Watched(box, (*COMMITTED, "other"), YOURS)
+    earlier = checkout.files()
+    checkout.turn(*TURNS[turn], "perl -pi -e s/1/one/ other")
+    checkout.by_hand("echo later >>other")
+    box.done("synapse-git", "undo", form)
+    assert (checkout.differing(earlier), checkout.staged()) == (["other"], set())

@@ -1,0 +1,68 @@
+"""A checkout with a hub and one agent, and snapshots of its files and its index."""
+
+import os
+import shlex
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+class Watched:
+    """Only the paths ``committed`` are in HEAD, with lines of their own. ``earlier_work``: the person's commands."""
+
+    def __init__(self, box, committed, *earlier_work):
+        self.box, self.root = box, box.cwd
+        self.sh("git rm -qr .")
+        for path in committed:
+            box.write(path, "".join(f"{path} {number}\n" for number in range(1, 9)))
+        self.sh("git add .; git commit -qm files")
+        self.sh("\n".join(earlier_work))
+        self.agent = SimulatedAgent.started(box)
+        self.by_hand("true")
+
+    def sh(self, script):
+        return self.box.done("sh", "-ec", script)
+
+    def by_hand(self, script):
+        self.sh(script)
+        self.box.done("synapse-git", "diff")  # has the hub record it
+
+    def turn(self, *calls):
+        self.agent.event("UserPromptSubmit", prompt="Tidy up")
+        for call in calls:
+            assert self.agent.run(call, yes=True, check=False).result is not None, call
+        self.agent.event("Stop")
+
+    def files(self):
+        found = {}
+        for file in self.root.rglob("*"):
+            if file.is_file() and ".git" not in file.parts:
+                found[str(file.relative_to(self.root))] = file.read_text(), os.access(file, os.X_OK)
+        return found
+
+    def differing(self, files):
+        return sorted({path for path, _ in self.files().items() ^ files.items()})
+
+    def staged(self):
+        """Each difference between HEAD and the index, with the ids of both sides."""
+        return set(self.sh("git diff --cached --raw --no-renames").splitlines())
+
+    def check_round_trip(self, calls, arguments):
+        """Play a turn, preview its undo, undo it, and reverse that by the printed command."""
+        earlier, staged_earlier = self.files(), self.staged()
+        self.turn(*calls)
+        later, staged_later = self.files(), self.staged()
+
+        preview = self.box.synapse("undo", *arguments, "--dry-run")
+        assert (self.files(), self.staged()) == (later, staged_later)
+        undo = self.box.synapse("undo", *arguments)
+
+        assert self.files() == earlier, f"{self.differing(earlier)}\n{undo.out}{undo.err}"
+        if later == earlier:
+            return
+        assert (preview.code, undo.code) == (0, 0), undo.out + undo.err
+        for row in self.staged() - staged_earlier:
+            # The turn may have staged the person's deletion. The history does not record who staged what.
+            kind, path = row.split()[-2:]
+            assert kind == "D" and path not in earlier and row in staged_later, row
+        self.box.done(*shlex.split(undo.out.partition("Reverse it: ")[2]))
+        assert self.files() == later, self.differing(later)
