@@ -81,8 +81,9 @@ class MovedEntries:
     @cached_property
     def _displaced_by_head(self) -> dict[TreeEntry | None, list[str]]:
         by_entry: dict[TreeEntry | None, list[str]] = {}
-        for path in self._displaced:
-            by_entry.setdefault(self._in_head(path), []).append(path)
+        for path in self._paths:
+            if not self.is_in_place(path):
+                by_entry.setdefault(self._in_head(path), []).append(path)
         return by_entry
 
     @cached_property

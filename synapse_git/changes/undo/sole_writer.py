@@ -5,6 +5,7 @@ Line owners cannot say that an empty or binary file has moved, or that several f
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Collection, Mapping
 
 from synapse_git.changes.plumbing import index
@@ -12,7 +13,7 @@ from synapse_git.changes.turns.file_versions import MISSING
 from synapse_git.changes.undo import steps
 from synapse_git.changes.undo.steps import Proposal, Span, Step
 from synapse_git.changes.undo.trails import Trail
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import PERSON
@@ -27,16 +28,12 @@ def apply(work: Work, strip: Strip, trails: Mapping[str, Trail], written: Collec
     """
     if not any(trail.own[0].before for trail in trails.values()):
         return  # all began as in HEAD, to which the line owners lead too
+    files = {file.path: file for file in work.files() if file.path in written}
     ways_back = {}
     for path, trail in trails.items():
-        if step := _way_back(work, path, trail):
+        if step := _way_back(work, path, files.get(path), trail):
             ways_back[path] = step
-    others_texts = {}
-    for path, lines in work.lines().items():
-        if path not in written:
-            continue
-        others = (line.text for line in lines if strip(line.added_by) and not line.removed_by)
-        others_texts[path] = set(filter(line_matching.is_significant, map(bytes.strip, others)))
+    others_texts = {path: _others_texts(file, strip) for path, file in files.items()}
     while halves := _half_moves(ways_back, others_texts, proposal):
         for path in halves:
             del ways_back[path]
@@ -45,10 +42,10 @@ def apply(work: Work, strip: Strip, trails: Mapping[str, Trail], written: Collec
         _take(step, trails[path], proposal)
 
 
-def _way_back(work: Work, path: str, trail: Trail) -> Step | None:
+def _way_back(work: Work, path: str, file: FileWork | None, trail: Trail) -> Step | None:
     """None if anybody else has changed the path, Git has moved lines there, or the earlier version is not kept."""
     in_head = index.file_at(work.tree, refs.head(work.tree.git_dir), path)
-    state, file = work.store.file(work.worktree, path), work.file(path)
+    state = work.store.file(work.worktree, path)
     if trail.others or (state and not file) or (file and file.is_filtered):
         return None
     if GITLINK in (in_head and in_head.mode, file and file.mode):
@@ -64,6 +61,14 @@ def _way_back(work: Work, path: str, trail: Trail) -> Step | None:
         return step
     target = steps.load(work, before)
     return step._replace(target=target, raw=True, heir=PERSON) if target else None
+
+
+def _others_texts(file: FileWork, strip: Strip) -> set[bytes]:
+    texts = set()
+    for line in file.owned.lines or ():
+        if strip(line.added_by) and not line.removed_by and line_matching.is_significant(line.text):
+            texts.add(line.text.strip())
+    return texts
 
 
 def _half_moves(ways_back: Mapping[str, Step], others_texts: Mapping[str, set[bytes]], proposal: Proposal) -> set[str]:
@@ -88,9 +93,10 @@ def _half_moves(ways_back: Mapping[str, Step], others_texts: Mapping[str, set[by
 def _take(step: Step, trail: Trail, proposal: Proposal) -> None:
     path, planned = step.path, proposal.steps.get(step.path)
     proposal.earlier[path] = Span.before(trail.own[0])
+    if cut := proposal.cuts.get(path):
+        proposal.cuts[path] = dataclasses.replace(cut, is_earlier=True)
     if planned and planned.target == step.target:
         return  # that step also knows the line owners
-    proposal.cuts.pop(path, None)
     proposal.from_git.discard(path)
     if trail.is_round_trip:
         proposal.steps.pop(path, None)
