@@ -6,7 +6,7 @@ Line owners cannot say that an empty or binary file has moved, or that several f
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING
@@ -21,16 +21,21 @@ from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK
 
 
-def apply(work: Work, strip: Strip, trails: Mapping[str, Trail], written: Collection[str], proposal: Proposal) -> None:
+def apply(
+    work: Work, strip: Strip, trails: Mapping[str, Trail], written: Mapping[str, Trail], proposal: Proposal
+) -> None:
     """Correct ``proposal``. Raises: CheckoutError.
 
-    ``trails``: those that begin without any agent's work. ``written``: all paths that the agent has changed.
+    ``trails``: those that begin without any agent's work. ``written``: those of all paths that the agent has changed.
     """
     if not any(trail.own[0].before for trail in trails.values()):
         return  # all began as in HEAD, to which the line owners lead too
     files = {file.path: file for file in work.files() if file.path in written}
     ways_back = {}
+    continued = _continued_calls(written)
     for path, trail in trails.items():
+        if any(entry.call in continued for entry in trail.own):
+            continue
         if step := _way_back(work, path, files.get(path), trail):
             ways_back[path] = step
     others_texts = {path: _others_texts(file, strip) for path, file in files.items()}
@@ -40,6 +45,16 @@ def apply(work: Work, strip: Strip, trails: Mapping[str, Trail], written: Collec
     proposal.obstacles = [obstacle for obstacle in proposal.obstacles if obstacle.path not in ways_back]
     for path, step in ways_back.items():
         _take(step, trails[path], proposal)
+
+
+def _continued_calls(written: Mapping[str, Trail]) -> set[str]:
+    """The calls that may have moved lines to a place where somebody has edited or undone them since."""
+    calls: set[str] = set()
+    for trail in written.values():
+        is_untracked = not trail.own[0].at_head
+        if any(is_untracked or entry.undone for entry in trail.others):
+            calls.update(entry.call for entry in trail.own)
+    return calls
 
 
 def _way_back(work: Work, path: str, file: FileWork | None, trail: Trail) -> Step | None:
