@@ -141,9 +141,10 @@ def commit(work: Work, head: str, chosen: Chosen, planned: Sequence[Part], invoc
     with index.private_copy(tree) as real, index.private_copy(tree) as private:
         staged = real.entries([part.file.path for part in planned])
         if unmerged := [path for path, entry in staged.items() if not entry.mode]:
+            add = f"git -C {texts.shell(tree.root)} --literal-pathspecs add -- {' '.join(map(texts.shell, unmerged))}"
             raise CheckoutError(
                 f"{texts.few([*map(repo_paths.show, unmerged)])}: a conflict is not marked as resolved. "
-                f"Resolve it, then: git add {texts.shell(tree.full(unmerged[0]))}"
+                f"Resolve it, then: {add}"
             )
         _build(work, private, head, planned)
         _keep_staged_modes(work, private, staged)

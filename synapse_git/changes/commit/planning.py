@@ -17,16 +17,25 @@ from synapse_git.history.lines.line_matching import without_end
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 
 
+class WriterInFile(NamedTuple):
+    """All changes of one writer in one file."""
+
+    writer: str
+    path: str
+
+
 class Request(NamedTuple):
     """``writers``: as `by` takes them. ``force``: the reasons in `DOUBTS` tie nothing.
 
     ``takes_whole_files``: a file that is one piece may go in with all that the others did to it.
+    ``included``: others' changes that go in too, to try out what the commit needs.
     """
 
     writers: Sequence[str]
     pathspecs: Collection[str] = ()
     force: bool = False
     takes_whole_files: bool = False
+    included: Sequence[WriterInFile] = ()
 
 
 class Plan(NamedTuple):
@@ -45,14 +54,21 @@ class Plan(NamedTuple):
 def plan(work: Work, request: Request) -> Plan:
     """Raises: CheckoutError."""
     files, chosen = work.files(), by(*request.writers)
-    parts = committing.parts([file for file in files if matches(file.path, request.pathspecs)], chosen)
+    writers_in: dict[str, list[str]] = {}
+    for writer, path in request.included:
+        writers_in.setdefault(path, [*request.writers]).append(writer)
+    chosen_in = {path: by(*writers) for path, writers in writers_in.items()}
+    parts = []
+    for file in files:
+        if file.path in chosen_in or matches(file.path, request.pathspecs):
+            parts += committing.parts([file], chosen_in.get(file.path, chosen))
     if not parts or not any(file.others(chosen) for file in files):
         return Plan(parts, [])
     asked = {part.file.path: part for part in parts}
-    ties = [tie for part in parts for tie in _of_whole_file(part, chosen)]
+    ties = [tie for part in parts for tie in _of_whole_file(part, chosen_in.get(part.file.path, chosen))]
     cuts = []
     for file in file_cuts.relevant(files, asked):
-        if cut := _cut(work, file, chosen, asked.get(file.path)):
+        if cut := _cut(work, file, chosen_in.get(file.path, chosen), asked.get(file.path)):
             cuts.append(cut)
             ties += _outdated_lines(cut) if file.path in asked else ()
     ties = [*divide(work, cuts), *ties]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
@@ -14,17 +15,22 @@ _WILDCARDS = re.compile(r"(\*+|\?|\[[\w!^.-]+\]|\{[\w./*-]*,[\w./*,-]*\})")
 _CERTAIN = re.compile(r"\*|\{[^{}]*,[^{}]*\}")
 
 
-def refuse(verb: str, given: str, directory: str) -> None:
-    """Raises: UsageError, if ``given``, an argument of ``verb``, is a pattern rather than the name of a file."""
+def refuse(verb: str, given: str, directory: str, options: Sequence[str] = (), prefix: str = "") -> None:
+    """Raises: UsageError, if ``given``, an argument of ``verb``, is a pattern rather than the name of a file.
+
+    The suggested commands have ``options``, and their paths begin with the directory ``prefix``.
+    """
     if not _is_pattern(given, directory):
         return
     parts = _WILDCARDS.split(f"./{given}" if given.startswith("-") else given)
+    parts[0] = os.path.join(prefix, parts[0])
+    command = " ".join(["synapse-git", verb, *map(texts.shell, options)])
     unquoted = "".join(part if number % 2 else part and texts.shell(part) for number, part in enumerate(parts))
     above = texts.shell_path(os.path.dirname(parts[0]))
     raise UsageError(
         f"{repo_paths.show(given)} is a pattern, and {verb} takes files and directories. Nothing was {verb}ed. "
-        f"Let the shell expand it, without quotes: synapse-git {verb} {unquoted}    "
-        f"Or {verb} the directory: synapse-git {verb} {above}"
+        f"Let the shell expand it, without quotes: {command} {unquoted}    "
+        f"Or {verb} the directory: {command} {above}"
     )
 
 

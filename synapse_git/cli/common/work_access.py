@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -17,6 +18,7 @@ from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.work.checkout_work import GIT, FileWork, Work, by, is_called, matches, names_of
 from synapse_git.cli.common import output
 from synapse_git.cli.common.command import Command
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history.lines.writers import YOU
@@ -30,7 +32,6 @@ from synapse_git.repo.git_objects import GitObjects
 
 # The hub may have to scan a large checkout.
 SYNC_PATIENCE_S = 60.0
-_MAX_TYPED_PATHS = 10
 _MAX_WORKTREES = 5
 _MAGIC = {"/": "top", "!": "exclude", "^": "exclude"}
 
@@ -114,12 +115,12 @@ def acting_agent(context: Context) -> str:
     return agent_names.who(None, context.hub, context.checkout.outer.git_dir)
 
 
-def check_own(context: Context, writer: str, verb: str) -> None:
-    """Raises: Refused, if an agent names another writer."""
+def check_own(context: Context, writer: str, own: CommandLine) -> None:
+    """Raises: Refused, if an agent names another writer. ``own``: the same command for its own changes."""
     agent = acting_agent(context)
     if agent and not is_called(writer, agent):
         whose = "the user's" if writer == YOU else f"{texts.said(writer)}'s"
-        own = f"synapse-git undo {texts.shell(agent)}" if verb == "undo" else "synapse-git commit -m TEXT"
+        verb = own.words[0]
         raise output.refused(
             "NOT_OWNER",
             f"those changes are {whose}, and an agent may {verb} only its own",
@@ -148,30 +149,94 @@ def check_known(context: Context, work: Work, writer: str) -> None:
 
 
 def typed_path(full: str) -> str:
-    """For a command in the current directory, which an undo may just have removed."""
-    with suppress(FileNotFoundError):
-        full = os.path.relpath(full, os.getcwd())
-    return texts.shell_path(full)
+    """Quoted, for a command in the current directory."""
+    return texts.shell_path(_from_current_directory(full))
 
 
-def mention_submodules(work: Work, writers: Sequence[str], typed: str) -> None:
-    """Like Git's own commands, ours act on one repository. ``typed``: the command to suggest for a submodule."""
+def _from_current_directory(full: str) -> str:
+    with suppress(FileNotFoundError):  # an undo may just have removed it
+        return os.path.relpath(full, os.getcwd())
+    return full
+
+
+def for_files(context: Context, work: Work, words: Sequence[str], paths: Iterable[str]) -> CommandLine:
+    """The command ``words`` for exactly these files of ``work``, to be typed in the caller's directory."""
+    specs = exact_pathspecs(work, paths)
+    directory = ""
+    if context.directory_option or is_elsewhere(context, work):
+        directory = _from_current_directory(work.tree.root)
+    else:
+        specs = [_from_current_directory(work.tree.full(spec)) for spec in specs]
+    return CommandLine(words, [*map(_without_magic, specs)], directory)
+
+
+def exact_pathspecs(work: Work, paths: Iterable[str]) -> list[str]:
+    """Escape each name that, read as a wildcard, would match another changed file.
+
+    The others stay as they are, since only a literal name takes a file's uncertain lines.
+    """
+    specs = []
+    for path in paths:
+        escaped = glob.escape(path)
+        is_ambiguous = escaped != path and any(file.path != path for file in work.files([path]))
+        specs.append(escaped if is_ambiguous else path)
+    return specs
+
+
+def _without_magic(path: str) -> str:
+    return f"./{path}" if path.startswith(":") else path
+
+
+def with_both_names(work: Work, paths: Collection[str]) -> list[str]:
+    """``paths`` and the other name of each renamed file among them, sorted."""
+    found = set(paths)
+    for file in work.files():
+        if file.origin and (file.path in paths or file.origin.file.path in paths):
+            found |= {file.path, file.origin.file.path}
+    return sorted(found)
+
+
+def for_worktree(context: Context, work: Work, typed: CommandLine, root: str) -> CommandLine:
+    """The caller's command for the same paths in the worktree at ``root``. Raises: UsageError."""
+    specs = []
+    for given in typed.paths:
+        magic, path = _magic(context, given)
+        directory = work.tree.root if "top" in magic else context.directory
+        try:
+            path = _relative(context, work, path or ".", directory) or "."
+        except CheckoutError:  # it leads into another worktree already
+            path = os.path.join(directory, path)
+        specs.append(f":(exclude){path}" if "exclude" in magic else _without_magic(path))
+    return CommandLine(typed.words, specs, _from_current_directory(root))
+
+
+def mention_submodules(work: Work, writers: Sequence[str], specs: Sequence[str], typed: CommandLine) -> None:
+    """Suggest ``typed`` for each submodule that ``specs`` reach. Like Git's commands, ours act on one repository."""
     for path in work.submodules_with(by(*writers) if writers else lambda _: True):
-        directory = typed_path(work.tree.full(path))
-        output.message(f"There are more changes in the submodule {repo_paths.show(path)}: {typed} -C {directory}")
+        inner = []
+        if not matches(path, specs):
+            for spec in specs:
+                if repo_paths.covers(path, spec):
+                    inner.append(_without_magic(spec.removeprefix(f"{path}/")))
+            if not inner:
+                continue
+        command = CommandLine(typed.words, inner, _from_current_directory(work.tree.full(path)))
+        output.message(f"There are more changes in the submodule {repo_paths.show(path)}: {command}")
 
 
-def mention_uncertain(work: Work, writers: Sequence[str], specs: Sequence[str], typed: str = "") -> None:
+def mention_uncertain(
+    context: Context, work: Work, writers: Sequence[str], specs: Sequence[str], typed: CommandLine | None = None
+) -> None:
     """Say which lines were left out although they may be theirs. ``typed``: a command that can take them."""
     for name, paths in work.uncertain(writers, specs).items():
-        files = " ".join(typed_path(work.tree.full(path)) for path in paths[:_MAX_TYPED_PATHS])
-        way = f"To see them: synapse-git diff {texts.shell(name)}"
-        way += f"    To take them, name the files: {typed} -- {files}" if typed else ""
-        way += f"    To correct their writer: synapse-git adopt {texts.shell(name)}"
+        way = f"To see them: {for_files(context, work, ['diff', name], paths)}"
+        if typed:
+            way += f"    To take them, name the files: {for_files(context, work, typed.words, paths)}"
+        way += f"    To correct their writer: {for_files(context, work, ['adopt', name], paths)}"
         output.message(f"Left out: changes in {output.listed(paths)} that {texts.said(name)} made. {way}")
 
 
-def mention_worktrees(work: Work, writers: Sequence[str], typed: str) -> None:
+def mention_worktrees(context: Context, work: Work, writers: Sequence[str], typed: CommandLine) -> None:
     """The same for the other worktrees. Without ``writers``, those in which any agent has changes."""
     if not _has_other_worktrees(work):
         return
@@ -180,12 +245,12 @@ def mention_worktrees(work: Work, writers: Sequence[str], typed: str) -> None:
         root for root in whereabouts.with_lines(work.store, work.tree.common_dir, chosen) if root != work.tree.root
     ]
     for root in roots[:_MAX_WORKTREES]:
-        output.message(f"There are changes in another worktree: {typed} -C {typed_path(root)}")
+        output.message(f"There are changes in another worktree: {for_worktree(context, work, typed, root)}")
     if len(roots) > _MAX_WORKTREES:
         output.message(f"And in {len(roots) - _MAX_WORKTREES} more. To list them: synapse-git status")
 
 
-def where_lines_are(context: Context, work: Work, writers: Sequence[str], typed: str) -> Work:
+def where_lines_are(context: Context, work: Work, writers: Sequence[str], typed: CommandLine) -> Work:
     """``work``, unless the agents among ``writers`` have changes only in another worktree.
 
     The person's changes are not looked for, since `you` stands for every edit by hand. Raises as `one_of`.
@@ -205,7 +270,7 @@ def _has_other_worktrees(work: Work) -> bool:
     return any(worktree.id != work.worktree for worktree in work.store.worktrees())
 
 
-def one_of(context: Context, work: Work, roots: Sequence[str], what: str, typed: str) -> Work:
+def one_of(context: Context, work: Work, roots: Sequence[str], what: str, typed: CommandLine) -> Work:
     """The work in which ``what`` is to be found: this one if it is among ``roots``, else the only one of them.
 
     Raises: UsageError, if there are several others; CheckoutError.
@@ -213,7 +278,7 @@ def one_of(context: Context, work: Work, roots: Sequence[str], what: str, typed:
     if not roots or work.tree.root in roots:
         return work
     if len(roots) > 1:
-        commands = "".join(f"\n  {typed} -C {typed_path(root)}" for root in roots)
+        commands = "".join(f"\n  {for_worktree(context, work, typed, root)}" for root in roots)
         raise UsageError(f"{what} are in {len(roots)} other worktrees. Choose one:{commands}")
     if not context.json:
         output.message(f"In the worktree {typed_path(roots[0])}:")

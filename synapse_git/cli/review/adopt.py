@@ -11,6 +11,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.changes.work.checkout_work import GIT, Work
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU
 from synapse_git.views.worktree_rows import is_uncertain
@@ -42,7 +43,9 @@ def adopt(context: Context, writer: str, paths: tuple[str, ...], to: str | None)
       synapse-git adopt you src/a.py --to claude-2     # these were not yours
     """
     agent = work_access.acting_agent(context)
-    typed = f"synapse-git adopt {texts.shell_operand(writer)}" + (f" --to {texts.shell(to)}" if to else "")
+    typed = CommandLine(["adopt", writer], paths, context.directory_option)
+    if to:
+        typed = typed.adding("--to", to)
     with work_access.open_work(context) as work:
         if not agent:
             work = work_access.where_lines_are(context, work, [writer], typed)

@@ -24,7 +24,7 @@ from synapse_git.cli.common.command import command, complete_files
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer, writers_option
 from synapse_git.cli.review import commit_left_overs, commit_refusal
-from synapse_git.cli.review.commit_refusal import typed_command
+from synapse_git.cli.review.commit_call import CommitCall, message_options
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writers
 from synapse_git.repo import refs
@@ -89,31 +89,40 @@ def commit(
     options += [f"--file={file if file == '-' else os.path.join(context.directory, file)}"] if file else []
     env = {**context.env, **({"SYNAPSE_AGENT": context.agent_option} if context.agent_option else {})}
     edits = not options
-    options += [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
+    switches = [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
+    options += switches
+    if force:
+        switches.append("--force")
+    if context.agent_option:
+        switches += ["--agent", context.agent_option]
+    message = message_options(messages, file, context.directory)
+    call = CommitCall(writers, turns, message, switches, paths, context.directory_option)
     committing.check_writable(context.checkout.git_dir, context.checkout.common_dir)
     with work_access.open_work(context) as here, interruptible():
-        work = work_access.where_lines_are(context, here, writers, typed_command(writers))
+        work = work_access.where_lines_are(context, here, writers, call.line)
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
         if not turns:  # adopted lines are in none of the adopter's turns
             writers = commit_left_overs.adopt_named(context, work, writers, pathspecs)
+            call = call._replace(writers=writers)
         for writer in writers:
             if turns or not _is_joined(context, work, writer, writers, pathspecs):
-                work_access.check_own(context, writer, "commit")
+                work_access.check_own(context, writer, call.of([]))
         names = [*writers] or [own_writer(context, work)]
+        request = commit_plan.Request(names, pathspecs, force=force)
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
         else:
             work.take_uncertain(names, pathspecs)
-            commit_left_overs.adopt_needed(context, work, commit_plan.Request(names, pathspecs, force=force))
+            commit_left_overs.adopt_needed(context, work, request)
         invocation = Invocation(options, env, edits, context.json)
-        plan, outcome = _commit(context, work, names, pathspecs, invocation, force=force)
+        plan, outcome = _commit(context, work, request, invocation, call)
         if not outcome.commit:
             raise _failure(outcome)
         _report(context, work, names, plan, outcome)
-        work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(writers)} -m TEXT")
-        work_access.mention_submodules(work, names, typed_command(writers))
+        work_access.mention_uncertain(context, work, names, pathspecs, call.without_message().line)
+        work_access.mention_submodules(work, names, pathspecs, call.line)
 
 
 def _only_agent(names: Sequence[str]) -> str:
@@ -137,7 +146,7 @@ def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str],
 
 
 def _commit(
-    context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], invocation: Invocation, *, force: bool
+    context: Context, work: Work, request: commit_plan.Request, invocation: Invocation, call: CommitCall
 ) -> tuple[commit_plan.Plan, Outcome]:
     with index.locked(
         work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to finish…")
@@ -146,19 +155,18 @@ def _commit(
         for _ in range(_ATTEMPTS):
             head = refs.head(work.tree.git_dir)
             work_access.refresh(context, work.store, work.tree.root)
-            plan = _plan(context, work, names, pathspecs, force=force)
+            plan = _plan(context, work, request, call)
             output.flush()
             try:
-                return plan, committing.commit(work, head, by(*names), plan.parts, invocation)
+                return plan, committing.commit(work, head, by(*request.writers), plan.parts, invocation)
             except Overtaken as error:
                 why = str(error)
     raise CheckoutError(f"{why}. Nothing was committed. Try again, or name the other files: -- PATH")
 
 
-def _plan(
-    context: Context, work: Work, names: Sequence[str], pathspecs: Sequence[str], *, force: bool
-) -> commit_plan.Plan:
+def _plan(context: Context, work: Work, request: commit_plan.Request, call: CommitCall) -> commit_plan.Plan:
     """Raises: Refused, UsageError."""
+    names, pathspecs = request.writers, list(request.pathspecs)
     chosen = by(*names)
     work_access.check_paths(work, pathspecs)
     for name in names:
@@ -169,21 +177,21 @@ def _plan(
         raise CheckoutError(f"{detail}. Run it outside the sandbox, or name the other files: -- PATH")
     # The person may commit a file that is one piece with all that the others did to it.
     takes_whole_files = not work_access.acting_agent(context) and not isinstance(work, TurnWork)
-    asked = commit_plan.Request(names, pathspecs, force=force, takes_whole_files=takes_whole_files)
+    asked = request._replace(takes_whole_files=takes_whole_files)
     plan = commit_plan.plan(work, asked)
     if isinstance(work, TurnWork) and not plan.ties:
         _check_whole_turns(work, pathspecs)
     if not plan.parts:
-        work_access.mention_uncertain(work, names, pathspecs, f"{typed_command(names)} -m TEXT")
-        work_access.mention_submodules(work, names, typed_command(names))
-        work_access.mention_worktrees(work, names, typed_command(names))
-        commit_left_overs.mention(context, work, pathspecs)
+        work_access.mention_uncertain(context, work, names, pathspecs, call.of(names))
+        work_access.mention_submodules(work, names, pathspecs, call.of(names))
+        work_access.mention_worktrees(context, work, names, call.of(names))
+        commit_left_overs.mention(context, work, pathspecs, call)
         where = " in those paths" if pathspecs else ""
         where += " from the chosen turns" if isinstance(work, TurnWork) else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
         raise _refused(detail, "To see who has changes: synapse-git diff --stat")
     if plan.ties:
-        raise commit_refusal.refusal(context, work, asked, plan)
+        raise commit_refusal.refusal(context, work, asked, plan, call)
     return plan
 
 

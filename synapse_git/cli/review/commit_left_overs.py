@@ -12,6 +12,7 @@ from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.review.commit_call import CommitCall
 
 
 def adopt_named(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequence[str]) -> tuple[str, ...]:
@@ -31,9 +32,9 @@ def adopt_needed(context: Context, work: Work, request: commit_plan.Request) -> 
         _adopt(context, work, name, sorted(paths))
 
 
-def mention(context: Context, work: Work, pathspecs: Sequence[str]) -> None:
+def mention(context: Context, work: Work, pathspecs: Sequence[str], call: CommitCall) -> None:
     for name in _ended_writers(context, work, pathspecs):
-        typed = f"synapse-git commit --of {texts.shell(name)} -m TEXT"
+        typed = call._replace(turns=()).of([name])
         output.message(f"An ended session, {texts.said(name)}, has left changes. To commit them: {typed}")
 
 

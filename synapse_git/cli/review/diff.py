@@ -14,6 +14,7 @@ from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, names_of
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 
 _SHOWN_TIES = 3
@@ -73,8 +74,9 @@ def diff(
 
 
 def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: Sequence[str], *, stat: bool) -> None:
-    typed = f"synapse-git diff {texts.shell(writer)}" if writer else "synapse-git diff"
-    work = work_access.where_lines_are(context, work, [writer] if writer else [], typed)
+    writers = [writer] if writer else []
+    typed = CommandLine(["diff", *writers], paths, context.directory_option)
+    work = work_access.where_lines_are(context, work, writers, typed)
     pathspecs = work_access.pathspecs(context, work, paths)
     files = everybodys = work.files(pathspecs)
     if writer:
@@ -86,8 +88,8 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     names = [writer] if writer and files else names_of({owner for file in files for owner in file.owners})
     if context.json:
         left_out = {"unreadable": repo_paths.paths_to_wire(sorted(unreadable))} if unreadable else {}
-        writers = [_document(work, files, name, stat=stat) for name in names]
-        output.structure({"writers": writers, **left_out, **work_access.worktree_document(context, work)})
+        documents = [_document(work, files, name, stat=stat) for name in names]
+        output.structure({"writers": documents, **left_out, **work_access.worktree_document(context, work)})
         return
     shown = _text(context, work, files, names, stat=stat, headings=not writer)
     pager.show(shown, work.tree.root, context.env)
@@ -95,14 +97,14 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     if not unreadable and not shown and sys.stdout.isatty():
         output.message(f"No uncommitted changes{f' by {work_access.called(context, writer)}' if writer else ''}.")
     if writer and any(owner.is_uncertain for file in everybodys for owner in file.owners):
-        work_access.mention_uncertain(work, [writer], pathspecs)
+        work_access.mention_uncertain(context, work, [writer], pathspecs)
     if writer and (shown or sys.stdout.isatty()) and any(file.has_touch_ups_by(by(writer)) for file in everybodys):
         output.message("Left out: renames and reformatting in lines that others have added. They go with those lines.")
     if writer and any(file.others(by(writer)) for file in work.files()):
         _mention_ties(context, work, writer, pathspecs)
-    work_access.mention_submodules(work, [writer] if writer else [], typed)
+    work_access.mention_submodules(work, writers, pathspecs, typed)
     if writer or not shown:
-        work_access.mention_worktrees(work, [writer] if writer else [], typed)
+        work_access.mention_worktrees(context, work, writers, typed)
 
 
 def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:

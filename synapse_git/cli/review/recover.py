@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from functools import partial
 from typing import Any
@@ -75,8 +75,9 @@ def recover(
         raise UsageError("--beside takes paths, and neither --list nor --force: synapse-git recover PATH --beside")
     if at and not paths:
         raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
+    switches = {"--list": only_list, "--force": force, "--beside": beside, "--forget": forget}
     for given in paths:
-        _refuse_pattern(context, given)
+        _refuse_pattern(context, given, _option_words(switches, at, undo))
     if forget:
         _forget(context, paths)
     elif not paths:
@@ -88,10 +89,21 @@ def recover(
         _bring_back(context, paths, _instant(at), undo or "", way)
 
 
-def _refuse_pattern(context: Context, given: str) -> None:
+def _option_words(switches: Mapping[str, bool], at: datetime | None, undo: str | None) -> list[str]:
+    words = [name for name, is_given in switches.items() if is_given]
+    if at:
+        words += ["--at", at.isoformat().removeprefix("1900-01-01T")]  # the date of a time that was typed without one
+    if undo:
+        words += ["--undo", undo]
+    return words
+
+
+def _refuse_pattern(context: Context, given: str, options: Sequence[str]) -> None:
     """Raises: UsageError, unless it is the real name of a file that the history knows."""
     try:
-        patterns.refuse("recover", given, current_directory(context))
+        directory = current_directory(context)
+        # The shell knows nothing of -C when it expands a pattern.
+        patterns.refuse("recover", given, directory, options, prefix=context.directory_option)
     except UsageError:
         with history_at(context, given) as opened:
             if not versions_at(opened):
@@ -169,8 +181,7 @@ def _other_ways(context: Context, failed: Sequence[Failure], undo: str) -> list[
     paths = [one.version.full for one in failed if one.is_unmergeable]
     if not paths:
         return []
-    if len(paths) > _MAX_TYPED_PATHS:
-        paths = [os.path.commonpath(paths)]
+    # Each file is named, however many there are: their directory may have other losses.
     command = f"synapse-git recover {' '.join(map(_typed, paths))}"
     if undo:
         command += f" --undo {texts.shell(undo)}"
@@ -208,7 +219,8 @@ def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: 
     except UndoneAgain as error:
         first = f"synapse-git recover {_typed(root)} --undo {texts.shell(error.undo)}"
         raise CheckoutError(
-            f"{error}. To replace the files anyway, add --force.\nReverse that one first: {first}"
+            f"{error}. To replace the files anyway, add --force.\n"
+            f"The later undo may span more files, which come back with it. Reverse that one first: {first}"
         ) from None
 
 

@@ -20,8 +20,10 @@ from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.cli.common import confirmation, output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import undo_report
+from synapse_git.cli.review.undo_advice import UndoAdvice
 from synapse_git.history.lines.writers import sessions_of
 from synapse_git.history.storage import replacing, turns
 
@@ -57,9 +59,10 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
     turn_access.check_choice(writer, choice)
     if writer is None:
         writer = _only_agent(context, has_turn=any(choice.values()))
-    work_access.check_own(context, writer, "undo")
     given = {name: value for name, value in options.items() if value}
-    typed = " ".join([f"synapse-git undo {texts.shell(writer)}", *map(_typed_option, given.items())])
+    typed = CommandLine(["undo", writer, *_option_words(given)], paths, context.directory_option)
+    own = typed._replace(words=["undo", work_access.acting_agent(context), *_option_words(given)])
+    work_access.check_own(context, writer, own)
     with work_access.open_work(context) as work:
         if not work.store.writable:  # the hub writes no files for a sandbox
             raise CheckoutError(f"undo cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
@@ -85,13 +88,14 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
             document = {"writer": writer, "undone": answer["undone"], "left": answer["left"]}
             output.structure(document | extra | work_access.worktree_document(context, work))
         else:
-            _print(context, work, writer, answer, _forced(context, work, typed, target.pathspecs))
+            _print(context, work, writer, answer, UndoAdvice(context, work, writer, typed, target.pathspecs))
         for root in target.other_roots:
-            output.message(f"It has also changed files in another checkout: {typed} -C {work_access.typed_path(root)}")
+            command = work_access.for_worktree(context, work, typed, root)
+            output.message(f"It has also changed files in another checkout: {command}")
         if not any(choice.values()):
-            work_access.mention_uncertain(work, [writer], target.pathspecs, typed)
-            work_access.mention_submodules(work, [writer], typed)
-            work_access.mention_worktrees(work, [writer], typed)
+            work_access.mention_uncertain(context, work, [writer], target.pathspecs, typed)
+            work_access.mention_submodules(work, [writer], target.pathspecs, typed)
+            work_access.mention_worktrees(context, work, [writer], typed)
     if options["last"] and not answer["undone"]:
         return EXIT_REFUSED
     tolerated = _EXPECTED if answer["undone"] else ("shared",)
@@ -124,7 +128,7 @@ class _Target(NamedTuple):
     other_roots: Sequence[str] = ()
 
 
-def _of_all(context: Context, work: Work, writer: str, paths: Sequence[str], typed: str) -> _Target:
+def _of_all(context: Context, work: Work, writer: str, paths: Sequence[str], typed: CommandLine) -> _Target:
     work = work_access.where_lines_are(context, work, [writer], typed)
     pathspecs = work_access.pathspecs(context, work, paths)
     work_access.check_known(context, work, writer)
@@ -133,7 +137,7 @@ def _of_all(context: Context, work: Work, writer: str, paths: Sequence[str], typ
 
 
 def _of_turns(
-    context: Context, work: Work, agent: str, paths: Sequence[str], options: Mapping[str, Any], typed: str
+    context: Context, work: Work, agent: str, paths: Sequence[str], options: Mapping[str, Any], typed: CommandLine
 ) -> _Target:
     first = turn_review.find(work.store, agent, options["turn"] or options["since"])
     entries = turn_review.entries_of(work.store, agent, first.start, math.inf if options["since"] else first.end)
@@ -156,19 +160,13 @@ def _of_turns(
     return _Target(work, pathspecs, [root for root in present if root != work.tree.root])
 
 
-def _typed_option(option: tuple[str, object]) -> str:
-    name, value = option
-    return f"--{name.replace('_', '-')}" + ("" if value is True else f" {value}")
-
-
-def _forced(context: Context, work: Work, typed: str, pathspecs: Sequence[str]) -> str:
-    """The same command with ``--force``."""
-    words = [typed, "--force"]
-    if context.directory_option:
-        words += ["-C", work_access.typed_path(work.tree.root)]
-    if pathspecs:
-        words += ["--", *(texts.shell(f":/{path}") for path in pathspecs)]
-    return " ".join(words)
+def _option_words(given: Mapping[str, object]) -> list[str]:
+    words = []
+    for name, value in given.items():
+        words.append(f"--{name.replace('_', '-')}")
+        if value is not True:
+            words.append(str(value))
+    return words
 
 
 def _may_ask(context: Context, options: Mapping[str, Any]) -> bool:
@@ -202,9 +200,9 @@ def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[s
         raise
 
 
-def _print(context: Context, work: Work, writer: str, answer: Mapping[str, Any], forced: str) -> None:
+def _print(context: Context, work: Work, writer: str, answer: Mapping[str, Any], advice: UndoAdvice) -> None:
     """For a dry run, standard output has only the patch."""
-    report = "\n".join(undo_report.lines(context, work, writer, answer, forced))
+    report = "\n".join(undo_report.lines(context, work, writer, answer, advice))
     if "patch" in answer:
         pager.show(repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])), work.tree.root, context.env)
         output.message(report)

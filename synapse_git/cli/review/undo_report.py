@@ -10,10 +10,8 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import turn_access, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.review.undo_advice import Row, UndoAdvice
 from synapse_git.history.lines.writers import YOU
-
-Row = Mapping[str, Any]
-"""One file or place in the hub's answer."""
 
 _SHOWN = 30
 _MAX_TYPED_PATHS = 10
@@ -24,8 +22,8 @@ _KEPT_VERSIONS = {
 }
 
 
-def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], forced: str) -> list[str]:
-    """``answer``: that of the route ``/v2/undo``. ``forced``: the command that overrides a refusal."""
+def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], advice: UndoAdvice) -> list[str]:
+    """``answer``: that of the route ``/v2/undo``."""
     done, left, turns = answer["undone"], answer["left"], answer.get("turns")
     is_dry = "patch" in answer
     what = f"the changes by {work_access.called(context, writer)}"
@@ -33,14 +31,14 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
         what = turn_access.called(writer, turns[0], turns[-1])
     report = _undone(context, writer, done, f"{'Would undo' if is_dry else 'Undid'} {what}")
     if not done and not left and not answer.get("ignored"):
-        report += _nothing(context, writer, what, answer)
+        report += _nothing(context, writer, what, answer, advice)
     if answer.get("refused"):
         report.append(f"Cannot undo {what}. Nothing was changed:")
     elif left:
         report.append("Would leave:" if is_dry else "Not undone:")
-    report += _limited([f"  {_place(place)}: {_why(context, writer, place)}" for place in left])
+    report += _limited([f"  {_place(place)}: {_why(context, work, writer, place)}" for place in left])
     if answer.get("refused"):
-        report += _ways_out(context, work, writer, left, turns, forced)
+        report += advice.ways_out(left, turns or ())
     if any(place["why"] == "committed" for place in left):
         report.append("undo does not change commits. Use git revert for those.")
     for key, heading in _KEPT_VERSIONS.items():
@@ -53,10 +51,7 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
     if is_dry:
         report.append("This was a dry run. Nothing was changed.")
     elif kept := [repo_paths.from_wire(file["path"]) for file in done if file["kept"]]:
-        command = _recover(context, work, kept)
-        if undo_id := answer.get("id"):  # a hub of an earlier release sends none
-            command += f" --undo {texts.shell(undo_id)}"
-        report.append(f"Reverse it: {command}")
+        report.append(f"Reverse it: {_reversal(context, work, kept, answer.get('id', ''))}")
     return report
 
 
@@ -82,12 +77,12 @@ def _undone(context: Context, writer: str, done: Sequence[Row], heading: str) ->
     return report
 
 
-def _nothing(context: Context, writer: str, what: str, answer: Mapping[str, Any]) -> list[str]:
+def _nothing(context: Context, writer: str, what: str, answer: Mapping[str, Any], advice: UndoAdvice) -> list[str]:
     if not answer.get("turns"):
         return [f"Nothing to undo: no uncommitted changes by {work_access.called(context, writer)}."]
     report = [f"Nothing to undo: no change of {what} is in the files. There was none, or it is undone already."]
     if earlier := answer["earlier_turn"]:
-        report.append(f"The previous turn with changes: {turn_access.typed('undo', writer, earlier)}")
+        report.append(f"The previous turn with changes: {advice.for_turn(earlier)}")
     return report
 
 
@@ -106,53 +101,31 @@ def _changes_of(context: Context, names: Sequence[str], what: str = "changes") -
     return " and ".join("your" if name == YOU else f"{name}'s" for name in called) + f" {what}"
 
 
-def _why(context: Context, writer: str, place: Row) -> str:
+def _why(context: Context, work: Work, writer: str, place: Row) -> str:
+    if place["why"] == "submodule":
+        git = f"git -C {work_access.typed_path(work.tree.root)} --literal-pathspecs"
+        path = texts.shell(repo_paths.from_wire(place["path"]))
+        return f"it is a submodule. To reset it: {git} submodule update -- {path}"
     later = [f"turn {number}" for number in place.get("turns", ())]
     names = [work_access.called(context, name) for name in place["writers"] if not (later and name == writer)]
     others = " and ".join([*later, *names]) or "somebody"
     detail = texts.said(place["detail"], most=None)
+    tied = f"an edit by {others} here depends on what would be undone"
+    if others == YOU:
+        tied = "your edit here depends on what would be undone"
+    if detail:
+        tied += f" ({detail})"
     return {
-        "built_on": f"{others} built on it" + (f": {detail}" if detail else ""),
+        "built_on": tied,
         "unconfirmed": "it changed during a call that may not have run yet. Try again later, or add --force",
         "unverified": f"{detail}. Edit it by hand, or add --force and check the result",
         "shared": f"some of it is also by {others}",
         "inherited": "some of it is adopted. If an ended session wrote that, name the file; otherwise ask the user",
         "no_copy": "the history has no copy of it (too large, or excluded). To undo it permanently, add --force",
-        "submodule": "it is a submodule. To reset it: git submodule update",
         "conflict": "it has an unresolved conflict",
         "committed": "some or all of the change is committed",
         "written_again": "its lines were since removed and rewritten, for example by a stash or a later turn",
     }.get(place["why"], detail)
-
-
-def _ways_out(
-    context: Context, work: Work, writer: str, left: Sequence[Row], turns: Sequence[int] | None, forced: str
-) -> list[str]:
-    built_on = [place for place in left if place["why"] == "built_on"]
-    builders = sorted({name for place in built_on for name in place["writers"] if name != writer})
-    ways = []
-    if turns and any(place["turns"] for place in built_on):
-        ways.append(f"To undo the later turns too: synapse-git undo {texts.shell(writer)} --since {turns[0]}")
-    if builders and not work_access.acting_agent(context):
-        path = repo_paths.from_wire(built_on[0]["path"])
-        ways.append(_builders_first(work, writer, builders, path, is_turn=bool(turns)))
-    ways.append("To undo only other files, name them: -- PATH")
-    if any(place["line"] for place in built_on):
-        ways.append(f"To undo it anyway, and fix the rest by hand: {forced}")
-    return ways
-
-
-def _builders_first(work: Work, writer: str, builders: Sequence[str], path: str, *, is_turn: bool) -> str:
-    """``path``: where they have built on the writer."""
-    from synapse_git.changes.undo import planning as undo_plan  # slow to load, and only the hub needs it otherwise
-
-    if not is_turn and (newest := undo_plan.newest_of_circle(work, writer, builders, path)):
-        command = f"synapse-git undo {texts.shell(newest)} --last"
-        return f"They have built on each other. Undo their turns, the newest first: {command}"
-    first = " && ".join(
-        f"synapse-git undo {texts.shell(name)}" for name in undo_plan.newest_first(work, builders, path)
-    )
-    return f"Undo those writers first: {first}"
 
 
 def _way_back(context: Context, work: Work, file: Row) -> str:
@@ -162,10 +135,16 @@ def _way_back(context: Context, work: Work, file: Row) -> str:
     return f"{_recover(context, work, [repo_paths.from_wire(file['path'])])} --at {moment}"
 
 
-def _recover(context: Context, work: Work, paths: Sequence[str]) -> str:
-    """For the sorted ``paths``, from the current directory; if they are many, for the directory above them."""
-    if len(paths) > _MAX_TYPED_PATHS:
+def _reversal(context: Context, work: Work, paths: Sequence[str], undo_id: str) -> str:
+    """The command that reverses the undo of the sorted ``paths``."""
+    if not undo_id:  # a hub of an earlier release sends none
+        return _recover(context, work, paths)
+    if len(paths) > _MAX_TYPED_PATHS:  # the id selects the same files in the directory above them
         paths = [next(above for above in repo_paths.upwards(paths[0]) if repo_paths.covers(above, paths[-1]))]
+    return f"{_recover(context, work, paths)} --undo {texts.shell(undo_id)}"
+
+
+def _recover(context: Context, work: Work, paths: Sequence[str]) -> str:
     if context.directory_option or work_access.is_elsewhere(context, work):
         typed = " ".join(texts.shell_path(path or ".") for path in paths)
         return f"synapse-git recover -C {work_access.typed_path(work.tree.root)} {typed}"

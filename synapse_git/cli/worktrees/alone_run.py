@@ -14,6 +14,7 @@ from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.work.checkout_work import Work, by, names_of
 from synapse_git.cli.common import output, progress_line, work_access
+from synapse_git.cli.common.command_lines import CommandLine, repeated
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.history.lines.writers import YOU
@@ -58,7 +59,8 @@ def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored:
             notes.append(ignored_files.left_out_note(left_out))
             output.message(f"note: {notes[-1]}")
         if copy.has_new_commits():
-            output.message("note: HEAD has moved in the private copy only. To commit: synapse-git commit -m TEXT")
+            commit = CommandLine(["commit", "-m", "TEXT", *repeated("--of", names)], directory=context.directory_option)
+            output.message(f"note: HEAD has moved in the private copy only. To commit: {commit}")
     if changed:
         output.message(
             f"note: the command changed {output.listed(changed)} in the private copy only. These changes stay in "

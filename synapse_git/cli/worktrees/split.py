@@ -12,6 +12,7 @@ from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, Refused
 from synapse_git.changes.work.checkout_work import is_called
 from synapse_git.cli.common import output, progress_line, work_access, worktree_setup
 from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import own_writer
 from synapse_git.cli.worktrees import options
@@ -53,9 +54,13 @@ def split(context: Context, branch: str, writer: str | None, start: str | None, 
     here, agent = context.checkout, work_access.acting_agent(context)
     if agent and writer and not is_called(writer, agent):
         detail = f"this command runs as {texts.said(agent)}, and an agent may move only its own changes"
-        raise output.refused("NOT_OWNER", detail, f"To move yours: synapse-git split {texts.shell_operand(branch)}")
+        own = _command(context, Request(branch, agent, agent, start or "", "", force), at or "")
+        raise output.refused("NOT_OWNER", detail, f"To move yours: {own}")
     if here.outer is not here:
-        raise CheckoutError("split does not work in a submodule. Commit there instead: synapse-git commit -m TEXT")
+        commit = CommandLine(["commit", "-m", "TEXT"], directory=context.directory_option)
+        if writer:
+            commit = commit.adding("--of", writer)
+        raise CheckoutError(f"split does not work in a submodule. Commit there instead: {commit}")
     with work_access.open_work(context) as work:
         if not work.store.writable:  # the hub writes no files for a sandbox
             raise CheckoutError(f"split cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
@@ -68,14 +73,14 @@ def split(context: Context, branch: str, writer: str | None, start: str | None, 
         except NotMovable as error:
             raise _refusal(context, error.obstacles, error.fix) from None
         except location.NotWritable as error:
-            retry = _with_other_place(context, request)
+            retry = _command(context, request, location.inside(here, branch))
             raise CheckoutError(f"{error}. Nothing was moved.\nChoose another place, such as:  {retry}") from None
     context.answer(_document(request, outcome), _text(branch, outcome))
     return EXIT_REFUSED if outcome.left else 0
 
 
-def _with_other_place(context: Context, request: Request) -> str:
-    """The same command, for a worktree inside the checkout."""
+def _command(context: Context, request: Request, at: str) -> str:
+    """The command for ``request``, with its worktree in the directory ``at``; '' for the default."""
     words = ["synapse-git"]
     if context.directory_option:
         words += ["-C", context.directory]
@@ -84,7 +89,8 @@ def _with_other_place(context: Context, request: Request) -> str:
         words += ["--from", request.start]
     if request.force:
         words.append("--force")
-    words += ["--at", location.inside(context.checkout, request.branch)]
+    if at:
+        words += ["--at", at]
     return " ".join(map(texts.shell, words))
 
 

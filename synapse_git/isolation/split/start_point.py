@@ -40,10 +40,10 @@ def commits_along(root: str, start: str) -> str:
     if not commits:
         return ""
     named = texts.few([texts.said(title, most=60) for title in commits[:_MOST_NAMED]], _MOST_NAMED, len(commits))
-    rebase = f"git rebase --autostash --onto {texts.shell(main)} {start[:12]}"
+    rebase = f"git -C {texts.shell(root)} rebase --autostash --onto {texts.shell(main)} {start[:12]}"
     return (
         f"the branch has {texts.count(len(commits), 'commit')} that {texts.said(main)} lacks, and so will a pull "
-        f"request: {named}. `split --from {texts.said(main)}` leaves such commits out. To drop them now, run there: "
+        f"request: {named}. `split --from {texts.said(main)}` leaves such commits out. To drop them now: "
         f"{rebase}"
     )
 

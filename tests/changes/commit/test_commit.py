@@ -118,7 +118,7 @@ def test_an_interruption_leaves_no_lock_and_an_index_that_fits_head(repo, hook, 
 def test_lines_that_build_on_uncommitted_ones_go_in_after_or_with_those(repo):
     repo.edit("bob", "a", "by ana", "by ana, and better")
     ended = repo.box.synapse("commit", "-m", "x", "--of", "bob")
-    assert ended.code == 1 and ended.err.endswith("synapse-git commit --of ana --of bob\n")
+    assert ended.code == 1 and ended.err.endswith("synapse-git commit --of ana --of bob -m x -- a\n")
     repo.synapse("commit", "-m", "x", "--of", "ana", "--of", "bob")
     assert repo.git("show", "HEAD:a") == MINE.replace("by ana", "by ana, and better")
 

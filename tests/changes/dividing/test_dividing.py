@@ -87,7 +87,7 @@ def test_text_that_another_has_taken_out_of_the_file_is_not_committed(box):
         repo.edit("you", path, "line 2\n", "line 2\nfine\ntoken = 1234\n")
     repo.edit("ana", "deleted", "token = 1234\n", "")
     repo.edit("ana", "rewritten", "1234", "lookup()")
-    assert refusal(repo).endswith("commit all together: synapse-git commit --of ana --of you\n")
+    assert refusal(repo).endswith("then try again: synapse-git commit --of ana --of you -m x -- rewritten\n")
     assert "Commit those first" not in refusal(repo, "--of", "ana")
     repo.synapse("commit", "-m", "x", "--", "deleted")
     repo.synapse("commit", "-m", "x", "--of", "ana", "--of", "you")

@@ -491,7 +491,7 @@ def test_writers_that_have_built_on_each_other_are_told_to_undo_the_newest_turn(
     repo.synapse("install")
     assert "synapse-git undo ana --last" in box.synapse("undo", "bob").out
     repo.synapse("undo", "ana", "--last")
-    assert "Undo those writers first: synapse-git undo bob" in box.synapse("undo", "ana").out
+    assert "bob's changes in a, and then try again: synapse-git undo bob -- a\n" in box.synapse("undo", "ana").out
 
 
 def test_a_turn_is_followed_through_a_rename_that_is_committed_without_it(box):

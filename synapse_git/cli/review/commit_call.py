@@ -1,0 +1,44 @@
+"""What the caller of `commit` typed, for advice that repeats it with other writers or files."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.cli.common.command_lines import CommandLine, repeated
+
+ANY_MESSAGE = ("-m", "TEXT")
+
+
+class CommitCall(NamedTuple):
+    """``message``: the options that give it. ``flags``: all other options. ``directory``: the value of ``-C``."""
+
+    writers: Sequence[str]
+    turns: Sequence[int]
+    message: Sequence[str]
+    flags: Sequence[str]
+    paths: Sequence[str]
+    directory: str
+
+    @property
+    def line(self) -> CommandLine:
+        choice = [*repeated("--of", self.writers), *repeated("--turn", self.turns)]
+        return CommandLine(["commit", *choice, *self.message, *self.flags], self.paths, self.directory)
+
+    def of(self, writers: Sequence[str]) -> CommandLine:
+        return self._replace(writers=writers).line
+
+    def without_message(self) -> CommitCall:
+        """For a commit of other changes, which the caller's message does not describe."""
+        return self._replace(message=ANY_MESSAGE)
+
+
+def message_options(messages: Sequence[str], file: str | None, directory: str) -> Sequence[str]:
+    """The options that give the same message. A placeholder, if it came from a pipe or has several lines."""
+    if file:
+        path = os.path.join(directory, file)
+        return ["-F", path] if os.path.isfile(path) else ANY_MESSAGE
+    if all(map(str.isprintable, messages)):
+        return repeated("-m", messages)
+    return ANY_MESSAGE

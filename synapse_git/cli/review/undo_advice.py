@@ -1,0 +1,94 @@
+"""The commands that `undo` suggests. Each keeps the caller's options, and names the files that its message is about."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common.command_lines import CommandLine
+from synapse_git.cli.common.context import Context
+from synapse_git.history.lines.writers import YOU
+
+Row = Mapping[str, Any]
+"""One file or place in the hub's answer."""
+
+
+class UndoAdvice(NamedTuple):
+    """``typed``: the caller's command. ``pathspecs``: its paths, relative to the root of ``work``."""
+
+    context: Context
+    work: Work
+    writer: str
+    typed: CommandLine
+    pathspecs: Sequence[str]
+
+    def for_turn(self, number: int) -> CommandLine:
+        """The caller's command for another turn."""
+        return self.typed._replace(words=self._undo_words(self.writer, "--turn", str(number)))
+
+    def ways_out(self, left: Sequence[Row], turns: Sequence[int]) -> list[str]:
+        """What to do about a refusal. The way that loses nothing comes first."""
+        tied = [place for place in left if place["why"] == "built_on"]
+        ways = []
+        if tied:
+            ways.append(self._by_hand(turns))
+        builders = sorted({name for place in tied for name in place["writers"]} - {self.writer})
+        if builders and not work_access.acting_agent(self.context):
+            ways.append(self._builders_first(tied, builders, is_turn=bool(turns)))
+        tied_to_turns = [place for place in tied if place.get("turns")]
+        if turns and tied_to_turns:
+            ways.append(self._with_later_turns(tied_to_turns, turns[0]))
+        ways.append("To undo only other files, name them: -- PATH")
+        if any(place["line"] for place in tied):
+            forced = self.typed.adding("--force")
+            ways.append(f"To undo it anyway, which may break or remove the other changes at those places: {forced}")
+        return ways
+
+    def _by_hand(self, turns: Sequence[int]) -> str:
+        diff = self.typed._replace(words=["diff", self.writer])
+        if len(turns) == 1:
+            diff = diff.adding("--turn", str(turns[0]))
+        return f"To keep the other changes, take these out by hand. To see them: {diff}"
+
+    def _builders_first(self, tied: Sequence[Row], builders: Sequence[str], *, is_turn: bool) -> str:
+        from synapse_git.changes.undo import planning as undo_plan  # slow to load, and only the hub needs it otherwise
+
+        path = repo_paths.from_wire(tied[0]["path"])
+        if not is_turn and (newest := undo_plan.newest_of_circle(self.work, self.writer, builders, path)):
+            paths = self._files(tied)
+            command = self._undo_in(paths, newest, "--last")
+            files = output.listed(paths)
+            return f"Their changes depend on each other. Undo their turns in {files}, the newest first: {command}"
+        losses, commands = [], []
+        for name in undo_plan.newest_first(self.work, builders, path):
+            paths = self._files([place for place in tied if name in place["writers"]])
+            commands.append(self._undo_in(paths, name))
+            if name == YOU:
+                losses.append(f"all your own edits in {output.listed(paths)}")
+            else:
+                losses.append(f"all of {texts.said(name)}'s changes in {output.listed(paths)}")
+        return f"Or discard {' and '.join(losses)}, and then try again: {' && '.join(commands)}"
+
+    def _with_later_turns(self, tied: Sequence[Row], first: int) -> str:
+        paths = self._files(tied)
+        if not all(matches(path, self.pathspecs) for path in paths):
+            # Outside the caller's paths, the chosen turn is to stay.
+            first = min(min(place["turns"]) for place in tied)
+        command = self._undo_in(paths, self.writer, "--since", str(first))
+        return f"Or undo turn {first} and all later ones in {output.listed(paths)}, and then try again: {command}"
+
+    def _files(self, places: Sequence[Row]) -> list[str]:
+        return work_access.with_both_names(self.work, {repo_paths.from_wire(place["path"]) for place in places})
+
+    def _undo_in(self, paths: Sequence[str], writer: str, *options: str) -> str:
+        return str(work_access.for_files(self.context, self.work, self._undo_words(writer, *options), paths))
+
+    def _undo_words(self, writer: str, *options: str) -> list[str]:
+        """``--force`` is not passed on: the caller gave it for other changes."""
+        words = ["undo", writer, *options]
+        if "--dry-run" in self.typed.words:
+            words.append("--dry-run")
+        return words
