@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from synapse_git.base import processes, repo_paths, texts
@@ -15,15 +16,16 @@ from synapse_hub.checkouts.changed_paths import Changed, in_tree
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.checks import Action, Problem, ProposedChange, by_policy
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.git import refusal_text
+from synapse_hub.guard.git import refusal_text, running_commit
 from synapse_hub.guard.git.refusal_text import Refused
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import commit_lookups, stakes
-from synapse_hub.guard.rules.decision import Allow, Ask, Verdict, decide, kept_out
-from synapse_hub.guard.rules.facts import PERSON, Commit, Finding
+from synapse_hub.guard.rules import advice, commit_lookups, stakes
+from synapse_hub.guard.rules.decision import Allow, Ask, Verdict, advises_own_lines, decide, kept_out
+from synapse_hub.guard.rules.facts import PERSON, Commit, Finding, Place
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.shell.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
 
@@ -37,12 +39,14 @@ class Staged(NamedTuple):
 
     ``work``: whose work is in it, if an agent with tool hooks commits. ``giving_way``: the files, as claims spell
     them, that another agent holds while this one has lines in them too. There the rules decide alone.
+    ``options``: those of a foreseen commit; None if Git runs already.
     """
 
     index_file: str = ""
     root: str = ""
     work: Commit = Commit(())
     giving_way: Collection[str] = ()
+    options: CommitOptions | None = None
 
 
 _NO_COMMIT = Staged()
@@ -61,9 +65,15 @@ class ChangeChecks:
         return not author.person and self._guard.sessions.has_hooks(author.name)
 
     def check_commit(
-        self, hook: HookCall, author: Author, here: Checkout, root: str, approval: Approval
+        self,
+        hook: HookCall,
+        author: Author,
+        here: Checkout,
+        root: str,
+        approval: Approval,
+        options: CommitOptions | None = None,
     ) -> tuple[list[str], Changed]:
-        """Also returns what the commit changes. ``root``: see `Refused`."""
+        """Also returns what the commit changes. ``root``, ``options``: see `Staged`."""
         env = hook.git_env()
         index = env.setdefault("GIT_INDEX_FILE", here.git_dir + "/index")
         heads = git_operation.merged_heads(here.git_dir)
@@ -73,7 +83,7 @@ class ChangeChecks:
         scene = self._guard.scene(author, here) if self.has_tool_hooks(author) else None
         work = commit_lookups.committed(scene, here, changed.paths, env) if scene else Commit(())
         giving_way = self._giving_way(author.name, here, changed.paths) if scene else ()
-        remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way))
+        remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way, options))
         if scene:
             commit_lookups.note_rebase_step(scene, here, changed.paths)
             kinds = {owner.kind for file in work.files for owner in file.owners}
@@ -118,6 +128,7 @@ class ChangeChecks:
             moved = "somebody else committed at the same moment, so HEAD has moved. Run the same command again"
             raise Objection(moved, is_logged=bool(problem))
         operation = git_operation.under_way(change.here.git_dir, hook.name, hook.pid)
+        staged = _as_typed(hook, change.here, staged)
         verdict = decide([Finding(f"git {operation.name}", staged.work)])
         may_ask = isinstance(verdict, Ask) and not problem
         if not (may_ask and approval.has_yes()):
@@ -155,6 +166,17 @@ def override_reason(env: Mapping[str, str]) -> str:
     return env.get(refusal_text.OVERRIDE, "").strip()
 
 
+def _as_typed(hook: HookCall, here: Checkout, staged: Staged) -> Staged:
+    """Add where and how the commit was typed. Only a refusal pays for reading Git's command line."""
+    root, options = staged.root, staged.options
+    if options is None:
+        options = running_commit.options(hook)
+        if running_commit.may_be_typed_elsewhere(hook):
+            root = root or here.root
+    work = replace(staged.work, place=Place(here.root, is_current=not root), options=options)
+    return staged._replace(root=root, work=work)
+
+
 def _refused(
     hook: HookCall,
     change: ProposedChange,
@@ -167,6 +189,10 @@ def _refused(
     here, env = change.here, hook.git_env()
     is_staged = os.path.basename(staged.index_file) == "index" and not staged.work.persons_index
     mixed = [file for file in staged.work.files if file.path in others and file.shared]
+    work = staged.work
+    own_lines = ""
+    if advises_own_lines(work):
+        own_lines = advice.commit_lines(work.place, work.options, work.limits)
     return Refused(
         operation,
         change.changed.paths,
@@ -174,6 +200,8 @@ def _refused(
         staged.index_file,
         unborn=bool(staged.index_file) and git.ask(["rev-parse", "--quiet", "--verify", "HEAD"], env)[0] != 0,
         root=staged.root,
+        options=work.options,
+        own_lines=own_lines,
         here=here,
         by_agent=not change.author.person,
         others=others,

@@ -16,11 +16,12 @@ from synapse_hub.checkouts.changed_paths import Changed, Paths
 from synapse_hub.core.claim import comparable, tree_key
 from synapse_hub.guard.claims.checks import Action, ProposedChange
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.git import refusal_text
+from synapse_hub.guard.git import refusal_text, running_commit
 from synapse_hub.guard.git.change_checks import override_reason
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.shell.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
 
@@ -55,7 +56,8 @@ class EarlierWorkCheck:
         if not swept:
             return
         if not (reason := override_reason(hook.env)):
-            text = _refusal(author.name, here, swept, [path for path in staged if path not in swept])
+            own = [path for path in staged if path not in swept]
+            text = _refusal(author.name, here, swept, own, running_commit.options(hook))
             self._log.refusal(author.name, here, Action.COMMIT, text)
             raise Objection(text, is_logged=True)
         if self._overridden_pid != hook.pid:
@@ -85,10 +87,11 @@ def _index_entries(here: Checkout, paths: Sequence[str], env: Mapping[str, str])
         yield path, TreeEntry(int(mode, 8), blob)
 
 
-def _refusal(agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str]) -> str:
+def _refusal(agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str], options: CommitOptions) -> str:
     named, root = texts.few([*map(repo_paths.show, swept)], _MAX_NAMED_FILES), texts.shell(here.root)
     lines = [f"this commit has changes that were uncommitted before {texts.said(agent)} was started: {named}"]
     if own:
-        lines.append(f"Commit only the rest:  git -C {root} --literal-pathspecs commit -- {refusal_text.typed(own)}")
+        commit = refusal_text.git_commit(f"git -C {root} --literal-pathspecs", options)
+        lines.append(f"Commit only the rest:  {commit} -- {refusal_text.typed(own)}")
     claim = f"synapse-git -C {root} claim -t earlier-work -- {refusal_text.typed(swept)}"
     return "\n".join([*lines, f"If they are yours, or you were asked to commit them, claim them first:  {claim}"])

@@ -15,7 +15,7 @@ from synapse_hub.checkouts.changed_paths import Changed
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import Action, ProposedChange
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.git import refusal_text
+from synapse_hub.guard.git import refusal_text, running_commit
 from synapse_hub.guard.git.change_checks import ChangeChecks, override_reason
 from synapse_hub.guard.git.earlier_work_check import EarlierWorkCheck
 from synapse_hub.guard.objection import Objection
@@ -85,7 +85,7 @@ class GitHooks:
         here = self._guard.checkouts.of_git_hook(call)
         author = self._author(call, here)
         root = call.directory if call.env.get("GIT_PREFIX") else ""
-        self._check_index(call, here, root)
+        self._check_index(call, here)
         self._earlier_work.check(call, author, here)
         if (
             guard_settings.of(here).unclaimed == "allow"
@@ -102,7 +102,7 @@ class GitHooks:
         self._after_commit.expect(here, author, changed.shared)
         return told
 
-    def _check_index(self, call: HookCall, here: Checkout, root: str) -> None:
+    def _check_index(self, call: HookCall, here: Checkout) -> None:
         """Refuse anybody's commit that reverts another only because the index is stale. Raises: Objection."""
         env = {"GIT_INDEX_FILE": f"{here.git_dir}/index"} | call.git_env()
         folder, name = os.path.split(env["GIT_INDEX_FILE"])
@@ -118,7 +118,8 @@ class GitHooks:
             and not override_reason(call.env)
             and git_operation.under_way(here.git_dir, "", call.pid).name != "revert"
         ):
-            fact = StaleIndex(Place(here.root, is_current=not root), tuple(stale.behind), tuple(stale.staged))
+            place = Place(here.root, is_current=not running_commit.may_be_typed_elsewhere(call))
+            fact = StaleIndex(place, tuple(stale.behind), tuple(stale.staged))
             if isinstance(verdict := decide([Finding("this commit", fact)]), Deny):
                 raise Objection(f'{verdict.text}\nIf that is intended:  {refusal_text.OVERRIDE}="why" git commit …')
 

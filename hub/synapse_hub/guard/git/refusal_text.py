@@ -11,7 +11,9 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
-from synapse_hub.guard.rules.advice import COMMIT_LINES, COMMIT_OWN_LINES, message
+from synapse_hub.guard.rules.advice import commit_lines, message, with_options
+from synapse_hub.guard.rules.facts import Place
+from synapse_hub.guard.shell.effects import CommitOptions
 from synapse_hub.guard.work.git_operation import Operation
 
 OVERRIDE = "SYNAPSE_OVERRIDE"
@@ -31,6 +33,7 @@ class Refused(NamedTuple):
     ``objection``: what the rules say of ``others``; ``nameable``: they may go in if the agent names them.
     ``giving_way``: those of ``spelled`` on which no claim counts, since the agent has lines in them too.
     ``mixed``: those of ``others`` that agents have staged, with lines of the author and of another agent.
+    ``options``: those of the refused commit. ``own_lines``: the `synapse-git commit` that ``objection`` advises, or ''.
     """
 
     operation: Operation
@@ -50,6 +53,8 @@ class Refused(NamedTuple):
     nameable: bool = False
     giving_way: Collection[str] = ()
     mixed: Sequence[str] = ()
+    options: CommitOptions = CommitOptions()
+    own_lines: str = ""
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -116,7 +121,8 @@ def _way_on(others: Sequence[str], held: Collection[str], change: Refused) -> li
     free = [path for path in change.listed if path not in held]
     every = _commit(free, change) if len(free) <= _MOST_FOR_AGENTS else named
     if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
-        every = named.replace(" add -- ", " add --refresh -- ", 1) + "; git commit"  # only what is staged
+        refresh = named.replace(" add -- ", " add --refresh -- ", 1)
+        every = f"{refresh}; {git_commit(_git(change), change.options)}"  # only what is staged
     return [f"If you were asked to commit it too, name it:  {every}"] if change.nameable else []
 
 
@@ -124,25 +130,33 @@ def question(at_stake: str, change: Refused) -> str:
     """What the person is asked about a commit: what is at stake, and how the agent's part can go in without it."""
     if change.operation.way_out:
         return at_stake
-    way = COMMIT_LINES if COMMIT_OWN_LINES in change.objection else _commit_without(change.others, change)
+    way = change.own_lines or _commit_without(change.others, change)
     return f"{at_stake}\nIf you decline, the agent can still commit its part:  {way}" if way else at_stake
 
 
 def _only_own(left_out: Sequence[str], change: Refused) -> list[str]:
     """How an agent commits what is its own, if there is any."""
-    if COMMIT_OWN_LINES in change.objection:  # that command also takes its lines in shared files
+    if change.own_lines:  # that command also takes its lines in shared files
         return []
     way = _commit_without(left_out, change)
+    own = set(change.listed).difference(left_out)
+    if change.index_file.endswith("/index") and not own.isdisjoint(change.unstaged):
+        return [f"Commit only your own files, with their unstaged changes:  {way}"]
     return [f"Commit only your own:  {way}"] if way else []
 
 
 def _commit_without(left_out: Sequence[str], change: Refused) -> str:
     """The command that commits all other files of the change; '' if there are none."""
     own = [path for path in change.listed if path not in left_out]
-    if len(own) > _MOST >= len(left_out):
-        rest = "-- :/ " + typed([f":(top,exclude,literal){path}" for path in left_out])
-        new = [path for path in own if path in change.new]
-        return f"{f'git add {rest} && ' if new else ''}git commit {rest}"
+    # A long list is shorter as "all but", which must also leave out the changed files that were never in the commit.
+    bystanders = {*change.new, *change.unstaged}.difference(change.listed, [""])
+    excluded = [*left_out, *sorted(bystanders)]
+    takes_index = os.path.basename(change.index_file) in ("index", "index.lock")
+    if takes_index and len(own) > _MOST >= len(excluded):
+        git = _git(change)
+        rest = "-- :/ " + typed([f":(top,exclude,literal){path}" for path in excluded])
+        add = f"{git} add {rest} && " if any(path in change.new for path in own) else ""
+        return f"{add}{git_commit(git, change.options)} {rest}"
     return _commit(own, change) if own else ""
 
 
@@ -151,13 +165,18 @@ def _commit(paths: Sequence[str], change: Refused) -> str:
     most = _MOST_FOR_AGENTS if change.by_agent else _MOST
     git, new = _git(change, paths[:most]), [path for path in paths if path in change.new]
     add = f"{git} add -- {typed(new, most)} && " if new else ""
-    return f"{add}{git} commit -- {typed(paths, most) or 'PATH…'}"
+    return f"{add}{git_commit(git, change.options)} -- {typed(paths, most) or 'PATH…'}"
 
 
 def _commit_lines(paths: Sequence[str], change: Refused) -> str:
     """The command that commits the author's lines in these files."""
-    there = f" -C {texts.shell(change.root)}" if change.root else ""
-    return f"synapse-git{there} commit -m MESSAGE -- {typed(paths, _MOST_FOR_AGENTS) or 'PATH…'}"
+    command = commit_lines(Place(change.root, is_current=not change.root), change.options, paths)
+    return command if paths else f"{command} -- PATH…"
+
+
+def git_commit(git: str, options: CommitOptions) -> str:
+    """The refused ``git commit`` without its choice of files. ``git``: the program, with its own options."""
+    return with_options(git, [*options.settings, "commit", *options.message, *options.flags])
 
 
 def typed(paths: Sequence[str], most: int = _MOST) -> str:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import glob
 import os
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts
@@ -10,6 +12,7 @@ from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules.facts import (
     OWN,
     CheckedOutBranch,
+    Commit,
     Damage,
     DroppedCommits,
     Loss,
@@ -19,16 +22,17 @@ from synapse_hub.guard.rules.facts import (
     StaleIndex,
     Stash,
 )
-from synapse_hub.guard.shell.effects import Cleans, Discards, GivesUp, Removes, Writes
+from synapse_hub.guard.shell.commit_options import ANY_MESSAGE
+from synapse_hub.guard.shell.effects import Cleans, CommitOptions, Discards, GivesUp, Removes, Writes
 
 WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"
-COMMIT_LINES = "synapse-git commit -m MESSAGE"
-COMMIT_OWN_LINES = f"Commit only your own lines:  {COMMIT_LINES}"
 OTHER_DIRECTORY = "If this should run in another directory, name that in the command:  git -C DIR …"
 
 _MAX_PATHS = 100
 _WILDCARDS = frozenset("*?[\\")
 _ITS_OWN = ("own", "inherited", "sibling", "background")
+# The flags of `git commit` that `synapse-git commit` takes too.
+_COMMON_FLAGS = ("-q", "--quiet", "-s", "--signoff", "-S", "--gpg-sign", "-n", "--no-verify")
 
 
 def split(place: Place, branch: str = "") -> str:
@@ -40,20 +44,48 @@ def message(agent: str) -> str:
     return holders.ask(agent)
 
 
-def correct_guesses(place: Place | None, in_the_way: Mapping[str, Owner]) -> list[str]:
+def correct_guesses(place: Place, in_the_way: Mapping[str, Owner]) -> list[str]:
     """For each writer in the way that is only a guess, the command that corrects it."""
-    program = _ours(place) if place else "synapse-git"
     ways = []
     for name in sorted({owner.guess for owner in in_the_way.values() if owner.guess}):
-        paths = [f":/{path}" for path, owner in in_the_way.items() if owner.guess == name]
-        typed = f"{program} adopt {texts.shell_operand(name)} -- {_typed(paths)}"
+        paths = [f":/{glob.escape(path)}" for path, owner in in_the_way.items() if owner.guess == name]
+        typed = f"{_ours(place)} adopt {texts.shell_operand(name)} -- {_typed(paths)}"
         ways.append(f"Who wrote them is a guess. If it was you:  {typed}")
     return ways
 
 
-def commit_without_left_overs(writers: Iterable[str]) -> list[str]:
-    typed = " && ".join(f"synapse-git adopt {texts.shell_operand(name)}" for name in sorted(set(writers)))
-    return [COMMIT_OWN_LINES, f"If that work belongs in this commit, take it over first:  {typed}"]
+def adopt_left_overs(place: Place, paths_by_writer: Mapping[str, Sequence[str]]) -> str:
+    commands = []
+    for name, paths in sorted(paths_by_writer.items()):
+        commands.append(f"{_ours(place)} adopt {texts.shell_operand(name)} -- {_our_pathspecs(paths)}")
+    return f"If that work belongs in this commit, take it over first:  {' && '.join(commands)}"
+
+
+def commit_own_lines(commit: Commit) -> str:
+    command = commit_lines(commit.place, commit.options, commit.limits)
+    if lacking := git_only_options(commit.options):
+        return f"Commit only your own lines, as a new commit (this command has no {', '.join(lacking)}):  {command}"
+    return f"Commit only your own lines:  {command}"
+
+
+def commit_lines(place: Place, options: CommitOptions, paths: Sequence[str]) -> str:
+    """The `synapse-git commit` for these files, or for all if there are none."""
+    flags = [flag for flag in options.flags if flag in _COMMON_FLAGS]
+    words = [*(options.message or ANY_MESSAGE), *flags, *options.selection]
+    if not place.is_current:
+        words += ["-C", place.root]
+    command = with_options("synapse-git commit", words)
+    return f"{command} -- {_our_pathspecs(paths)}" if paths else command
+
+
+def git_only_options(options: CommitOptions) -> list[str]:
+    """The names of the options that `synapse-git commit` does not take."""
+    names = [texts.said(flag.partition("=")[0]) for flag in options.flags if flag not in _COMMON_FLAGS]
+    return [*names, "-c"] if options.settings else names
+
+
+def with_options(command: str, options: Iterable[str]) -> str:
+    return " ".join([command, *map(texts.shell, options)])
 
 
 def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
@@ -73,10 +105,7 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
     elif command in ("git pull", "git rebase", "git merge"):
         return [WORKTREE]
     elif (mixed := _mixed(loss, hurt)) and isinstance(effect, Discards):
-        if effect.source == "stash":
-            return [f"To test without anybody's changes:  {_ours(place)} alone --clean -- COMMAND"]
-        undo = f"{_ours(place)} undo {texts.shell_operand(place.agent)} -- {_typed(sorted([*own, *mixed]))}"
-        return [f"Only your own lines:  {undo}"]
+        return [_for_own_lines(place, effect, sorted([*own, *mixed]))]
     elif mixed and isinstance(effect, Writes):
         return ["You may change your own and the committed lines in place, with an edit tool or sed -i."]
     elif own and (way := _for_files(command, loss, own)):
@@ -84,6 +113,15 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
     if all(file.ignored for file in loss.files if file.path in hurt):
         return [f"Git ignores it, so no commit has a copy. To see what is there:  ls -l -- {_files_in(place, [*hurt])}"]
     return [f"To see whose changes they are:  {_ours(place)} diff --stat"]
+
+
+def _for_own_lines(place: Place, effect: Discards, paths: Sequence[str]) -> str:
+    if effect.source == "stash":
+        return f"To test without anybody's changes:  {_ours(place)} alone --clean -- COMMAND"
+    undo = f"{_ours(place)} undo {texts.shell_operand(place.agent)} -- {_our_pathspecs(paths)}"
+    if effect.source == "index":
+        return f"Only your own lines, staged or not:  {undo}"
+    return f"Only your own lines:  {undo}"
 
 
 def _mixed(loss: Loss, hurt: Collection[str]) -> list[str]:
@@ -94,9 +132,16 @@ def _mixed(loss: Loss, hurt: Collection[str]) -> list[str]:
 def _for_files(command: str, loss: Loss, paths: Sequence[str]) -> str:
     place = loss.place
     match loss.effect:
-        case Discards(source="stash"):
+        case Discards(source="stash", files="staged", options=options):
+            return _git(place, with_options("stash push --staged", options), paths)
+        case Discards(source="stash", options=options):
+            stash = _git(place, with_options("stash push --include-untracked", options), paths)
+            if "--keep-index" in options:
+                return stash
             # A staged removal has left the index, where `git stash` looks for the names.
-            return f"{_git(place, 'reset --quiet', paths)} && {_git(place, 'stash push --include-untracked', paths)}"
+            return f"{_git(place, 'reset --quiet', paths)} && {stash}"
+        case Discards(options=options) if options:
+            return _git(place, with_options("restore", options), paths)
         case Discards(source="index"):
             return _git(place, "restore", paths)
         case Discards():
@@ -128,8 +173,16 @@ def catch_up(stale: StaleIndex) -> str:
 def own_stash(stash: Stash) -> str:
     if stash.own:
         return f"Yours:  git stash {'drop' if stash.effect.verb == 'clear' else stash.effect.verb} {stash.own}"
+    return f"To bring it back and leave the entry:  git stash apply {_stash_entry(stash)}"
+
+
+def pop_instead(stash: Stash) -> str:
+    return f"To bring it back instead:  git stash pop {_stash_entry(stash)}"
+
+
+def _stash_entry(stash: Stash) -> str:
     entry = stash.effect.entry
-    return f"To bring it back and leave the entry:  git stash apply {entry if '@{' in entry else texts.shell(entry)}"
+    return entry if re.fullmatch(r"stash@\{\d+\}", entry) else texts.shell(entry)
 
 
 def certain_stash(stash: Stash) -> list[str]:
@@ -201,6 +254,12 @@ def _files_in(place: Place, paths: Sequence[str]) -> str:
 
 def _ours(place: Place) -> str:
     return "synapse-git" if place.is_current else f"synapse-git -C {texts.shell(place.root)}"
+
+
+def _our_pathspecs(paths: Sequence[str]) -> str:
+    """Exactly these files, for our own commands, which have no ``--literal-pathspecs``."""
+    specs = [f"./{path}" if path.startswith(":") else path for path in paths]
+    return _typed([*map(glob.escape, specs)])
 
 
 def _typed(paths: Sequence[str]) -> str:

@@ -98,8 +98,13 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
         found.append(StagedFile(path, whose, path in named, touched_up, shared))
     as_it_is = index_name == "index"
     persons_index = as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths)
-    has_own_work = any(_is_own(scene, one) and one.how != "git" for writers in owners.values() for one in writers)
-    return Commit(tuple(found), persons_index, has_own_work)
+    own = []
+    for path, writers in owners.items():
+        if any(_is_own(scene, writer) and writer.how != "git" for writer in writers):
+            own.append(path)
+    names_paths = index_name.startswith("next-index-")
+    is_limited = names_paths or not set(own).issuperset(scene.files_of(here, "own", "sibling", "background"))
+    return Commit(tuple(found), persons_index, bool(own), limits=tuple(own) if is_limited else ())
 
 
 def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None:

@@ -105,6 +105,15 @@ def kept_out(commit: Commit) -> dict[str, Owner]:
     return {path: owner for path, owner in found.items() if owner}
 
 
+def advises_own_lines(commit: Commit) -> bool:
+    """Does the refusal of ``commit`` advise `synapse-git commit`, in place of a `git commit` of whole files?"""
+    others = kept_out(commit)
+    if any(file.shared for file in commit.files if file.path in others):
+        return True
+    has_left_overs = any(owner.kind == "inherited" for owner in others.values())
+    return has_left_overs and not advice.git_only_options(commit.options)
+
+
 def _with_signals_joined(findings: Iterable[Finding]) -> list[Finding]:
     """Join the findings about signals into one, since a loop or ``xargs`` runs ``kill`` once for each PID."""
     joined = []
@@ -228,15 +237,17 @@ def _commit(command: str, commit: Commit) -> Verdict:
     if not others:
         return Allow()
     why = stakes.of_commit(command, others, commit.files)
-    ways = [advice.COMMIT_OWN_LINES] if any(file.shared for file in commit.files if file.path in others) else []
-    ways += advice.correct_guesses(None, others)
-    left_over = []
+    ways = [advice.commit_own_lines(commit)] if advises_own_lines(commit) else []
+    ways += advice.correct_guesses(commit.place, others)
+    left_over: dict[str, list[str]] = {}
     for file in commit.files:
         if file.path in others and others[file.path].kind == "inherited":
-            left_over += [owner.name for owner in file.owners if owner.kind == "inherited"]
+            for owner in file.owners:
+                if owner.kind == "inherited":
+                    left_over.setdefault(owner.name, []).append(file.path)
     if left_over:
-        ways += advice.commit_without_left_overs(left_over)
-    verdict = _by_owners(others.values(), why, *dict.fromkeys(ways))
+        ways.append(advice.adopt_left_overs(commit.place, left_over))
+    verdict = _by_owners(others.values(), why, *ways)
     return Deny(verdict.text) if left_over else verdict  # the agent can decide that without the person
 
 
@@ -258,7 +269,7 @@ def _stash(command: str, stash: Stash) -> Verdict:
     hurt = {file.path: owner for file in stash.files if not file.survives and (owner := _first(file.owners, *kinds))}
     if hurt and not others:
         why = stakes.of_dropped_stash(command, hurt, stash.files)
-        return _by_owners(hurt.values(), why, "To bring it back instead:  git stash pop")
+        return _by_owners(hurt.values(), why, advice.pop_instead(stash))
     if not others or (stash.effect.verb == "apply" and stash.certain):
         return Allow()
     whose = f"{stakes.names(others) or 'the user'}'s"

@@ -12,6 +12,7 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.effects import (
     Administers,
     Cleans,
+    CommitOptions,
     Configures,
     Discards,
     GivesUp,
@@ -141,11 +142,18 @@ class Loss:
 
 @dataclass(frozen=True)
 class Commit:
-    """``persons_index``: the person has staged all of it. ``has_own_work``: the agent's own changes are in it too."""
+    """``persons_index``: the person has staged all of it. ``has_own_work``: the agent's own changes are in it too.
+
+    For the advice: ``place`` and ``options`` tell how it was typed. ``limits`` are the files that it has to name, so
+    that no more of the agent's work goes in; empty for all.
+    """
 
     files: tuple[StagedFile, ...]
     persons_index: bool = False
     has_own_work: bool = False
+    place: Place = field(default=Place(""))
+    options: CommitOptions = field(default=CommitOptions())
+    limits: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

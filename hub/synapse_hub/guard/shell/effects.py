@@ -6,8 +6,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from dataclasses import dataclass, field
+from typing import Literal, NamedTuple, TypeAlias
 
 from synapse_hub.guard.shell.command import Order
 
@@ -51,6 +51,7 @@ class Discards:
 
     ``spelled_out``: no pathspec came from a wildcard of the shell or from a listing.
     ``reapplied_after``: for an autostash, the revision that is merged in before the changes come back.
+    ``options``: those that advice repeats, as ``git restore`` or ``git stash push`` takes them.
     """
 
     pathspecs: tuple[str, ...] = EVERYTHING
@@ -59,6 +60,7 @@ class Discards:
     submodules: Literal["no", "too", "only"] = "no"
     spelled_out: bool = True
     reapplied_after: str = ""
+    options: tuple[str, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)
@@ -86,11 +88,25 @@ class Unstages:
     pathspecs: tuple[str, ...] = EVERYTHING
 
 
+class CommitOptions(NamedTuple):
+    """The words of a commit command that advice repeats, unquoted.
+
+    ``message``: the options that give it. ``flags``: the others, one word each. ``settings``: Git's ``-c`` options.
+    ``selection``: the options that only `synapse-git commit` has, such as ``--of``.
+    """
+
+    message: tuple[str, ...] = ()
+    flags: tuple[str, ...] = ()
+    settings: tuple[str, ...] = ()
+    selection: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True)
 class Commits:
     """``only``: it takes what the same command stages, and not the rest of the index."""
 
     only: bool = False
+    options: CommitOptions = field(default=CommitOptions(), compare=False)
 
 
 @dataclass(frozen=True)

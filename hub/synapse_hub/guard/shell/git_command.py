@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
+from synapse_hub.guard.shell import commit_options
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.effects import (
     EVERYTHING,
@@ -113,7 +114,8 @@ def _commit(words: GitWords) -> Effects:
         yield Stages()
     elif words.operands or words.has("a", "all"):
         yield Stages(words.pathspecs() or EVERYTHING, words.named_files())
-    yield Commits(only=words.has("o", "only") or (bool(words.operands) and not words.has("i", "include")))
+    only = words.has("o", "only") or (bool(words.operands) and not words.has("i", "include"))
+    yield Commits(only, commit_options.read(words))
 
 
 def _restore(words: GitWords) -> Effects:
@@ -124,7 +126,21 @@ def _restore(words: GitWords) -> Effects:
             yield Stages()
     elif words.pathspecs():
         source = words.has("s", "source", "ours", "theirs", "m", "merge") or staged
-        yield Discards(words.pathspecs(), source="commit" if source else "index", submodules=words.submodules())
+        options = _restore_options(words, words.all_values("s", "source"), staged=staged)
+        yield Discards(
+            words.pathspecs(), source="commit" if source else "index", submodules=words.submodules(), options=options
+        )
+
+
+def _restore_options(words: GitWords, sources: Sequence[str | None] = (), *, staged: bool = False) -> tuple[str, ...]:
+    """The options with which ``git restore`` takes the same version, and writes it to the same places."""
+    options = [f"--source={source or 'COMMIT'}" for source in sources]
+    for spellings in (("ours", "2"), ("theirs", "3"), ("merge", "m"), ("patch", "p")):
+        if words.has(*spellings):
+            options.append(f"--{spellings[0]}")
+    if staged:
+        options += ["--staged", "--worktree"]
+    return tuple(options)
 
 
 def _reset(words: GitWords) -> Effects:
@@ -208,13 +224,14 @@ def _stash(words: GitWords) -> Effects:
     verb = words.subcommand or "push"
     if verb in ("push", "save"):
         pathspecs = words.pathspecs(bool(words.subcommand)) if verb == "push" else ()
+        options = _stash_options(words)
         if words.has("a", "all"):
-            yield Discards(pathspecs or EVERYTHING, "all", "stash")
+            yield Discards(pathspecs or EVERYTHING, "all", "stash", options=options)
         elif words.has("S", "staged"):
-            yield Discards(pathspecs or EVERYTHING, "staged", "stash")
+            yield Discards(pathspecs or EVERYTHING, "staged", "stash", options=options)
         else:
             untracked = words.has("u", "include-untracked")
-            yield Discards(pathspecs or EVERYTHING, "unignored" if untracked else "tracked", "stash")
+            yield Discards(pathspecs or EVERYTHING, "unignored" if untracked else "tracked", "stash", options=options)
         return
     entry = words.revision(2 if verb == "branch" else 1) or "0"
     entry = f"stash@{{{entry}}}" if entry.isdecimal() else entry
@@ -224,6 +241,15 @@ def _stash(words: GitWords) -> Effects:
         case "branch":
             yield MovesHead("switch")
             yield TakesStash(entry, "pop")
+
+
+def _stash_options(words: GitWords) -> tuple[str, ...]:
+    options = []
+    if message := words.value("m", "message"):
+        options += ["-m", message]
+    if words.has("k", "keep-index"):
+        options.append("--keep-index")
+    return tuple(options)
 
 
 def _reflog(words: GitWords) -> Effects:
@@ -256,8 +282,14 @@ def _submodule(words: GitWords) -> Effects:
 def _checkout(words: GitWords) -> Effects:
     submodules = words.submodules()
     from_index = not words.has("ours", "theirs", "m", "merge", "2", "3")
-    files = Discards(words.pathspecs(), source="index" if from_index else "commit", submodules=submodules)
-    of_commit = (Discards(words.pathspecs(1), submodules=submodules), Stages())
+    files = Discards(
+        words.pathspecs(),
+        source="index" if from_index else "commit",
+        submodules=submodules,
+        options=_restore_options(words),
+    )
+    with_source = _restore_options(words, words.operands[:1], staged=True)
+    of_commit = (Discards(words.pathspecs(1), submodules=submodules, options=with_source), Stages())
     if words.has("b", "B", "orphan", "detach"):
         yield from _switch(words)
     elif words.separated and words.pathspecs(words.before_separator):

@@ -121,16 +121,18 @@ class GitWords:
     """The arguments of one verb. ``operands``: None for one that only the shell knows.
 
     ``before_separator``: how many of them stand before ``--``, or all if it is not ``separated``.
+    ``given``: the options in their order, each with its value.
     """
 
     def __init__(self, called: Invocation, patterns: Collection[str]) -> None:
         self.verb = called.verb or ""
         self.directory = called.directory
         self.arguments = called.arguments
+        self.settings = called.settings
         self._patterns = patterns
         self._literal = "--literal-pathspecs" in called.options
-        self._given, self.operands, separator = _split(called.arguments, _OPTIONS.get(self.verb, "").split())
-        self.options = {name for name, _ in self._given}
+        self.given, self.operands, separator = _split(called.arguments, _OPTIONS.get(self.verb, "").split())
+        self.options = {name for name, _ in self.given}
         self.separated = separator is not None
         self.before_separator = len(self.operands) if separator is None else separator
 
@@ -153,7 +155,7 @@ class GitWords:
         return len(self.all_values(*options))
 
     def all_values(self, *options: str) -> list[str | None]:
-        return [value for name, value in self._given if name in options]
+        return [value for name, value in self.given if name in options]
 
     def value(self, *options: str) -> str:
         """The last one given; '' if there is none, or only the shell knows it."""

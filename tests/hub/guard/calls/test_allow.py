@@ -243,4 +243,4 @@ def test_a_question_has_one_reader(box, repo, attended):
     assert "the user's uncommitted edits in src/b.py" in asked
     assert ("a no runs none of it." if attended == "1" else "None of this call ran.") in asked
     assert ("only your own" in asked, "name it" in asked) == (attended == "0",) * 2
-    assert "git commit -- src/a.py" in asked
+    assert "git commit -m all -- src/a.py" in asked

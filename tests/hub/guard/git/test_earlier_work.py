@@ -22,11 +22,11 @@ def test_the_commit_is_refused_and_both_printed_commands_work(box, repo):
     assert "before aider was started: docs/guide.md, src/a.py\n" in refusal
     rest, claim = way(refusal, "Commit only the rest"), way(refusal, "If they are yours")
     sh(box, repo, "git checkout -q src/b.py")
-    script = f"echo own >>src/b.py && GIT_EDITOR='echo own >' {rest} && {claim} && git commit -qam asked"
+    script = f"echo own >>src/b.py && {rest} && {claim} && git commit -qam asked"
     run_as_aider(box, repo, script)
     assert sh(box, repo, "git log -2 --format=%s --name-only").split() == [
         *("asked", "docs/guide.md", "src/a.py"),
-        *("own", "src/b.py"),
+        *("all", "src/b.py"),
     ]
 
 

@@ -76,8 +76,9 @@ class ForeseenCommits:
             for directory, effect in effects:
                 _apply(directory, effect, env, new_files=from_head)
             hook = HookCall("prepare-commit-msg", (), os.getpid(), here.root, {"GIT_INDEX_FILE": index}, b"")
-            root = "" if steps[-1].directory == here.root else here.root
-            _, changed = self._checks.check_commit(hook, scene.author, here, root, approval)
+            root = "" if scene.place(here).is_current else here.root
+            commit = next(effect for effect in steps[-1].effects if isinstance(effect, Commits))
+            _, changed = self._checks.check_commit(hook, scene.author, here, root, approval, commit.options)
         return changed.shared
 
 

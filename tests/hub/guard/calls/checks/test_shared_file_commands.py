@@ -104,7 +104,7 @@ def test_refusals_in_a_file_of_two_agents_name_a_command_that_works(box, repo, p
     two.run("git add CHANGELOG.md")
     two.run(advised(two.run("git commit -m cart", check=False).result.err, "Unstage them"))
     assert box.done("git", "diff", "--cached") == ""
-    two.run(advised(two.run("git restore CHANGELOG.md", check=False).refusal, "Only your own lines"))
+    two.run(advised(two.run("git restore CHANGELOG.md", check=False).refusal, "Only your own lines, staged or not"))
     assert (repo / "CHANGELOG.md").read_text() == saved
 
 

@@ -1,0 +1,66 @@
+"""Read how the commit that runs a hook was typed, so that a refusal's advice can repeat it."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base import processes
+from synapse_git.base.constants import PRIVATE_INDEX
+from synapse_hub.guard.shell import commit_options
+from synapse_hub.guard.shell.effects import CommitOptions
+from synapse_hub.guard.shell.git_words import GitWords, Invocation
+from synapse_hub.guard.shell.options import all_values, arguments
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work.git_operation import GIT_OPTIONS
+
+# `synapse-git commit` passes these to Git on its own account.
+_INTERNAL_FLAGS = ("--edit", "--no-status", "--no-verbose", "--cleanup=")
+
+
+def options(hook: HookCall) -> CommitOptions:
+    """Empty for any other command than ``git commit``."""
+    leading, command = _split(hook.pid)
+    if command[:1] != ["commit"]:
+        return CommitOptions()
+    settings: dict[str, str | None] = {}
+    for word in leading:
+        key, equals, value = word.partition("=")
+        if equals:
+            settings[key.lower()] = value
+    directory = os.path.join(hook.directory, hook.env.get("GIT_PREFIX", ""))
+    called = Invocation(directory, [], "commit", [*command[1:]], settings, elsewhere=False)
+    found = commit_options.read(GitWords(called, ()))
+    if not _is_by_writer(hook):
+        return found
+    flags = tuple(flag for flag in found.flags if not flag.startswith(_INTERNAL_FLAGS))
+    return found._replace(flags=flags, selection=_selection(hook.pid))
+
+
+def may_be_typed_elsewhere(hook: HookCall) -> bool:
+    """May the caller's shell be in another directory than the checkout's root, where hooks run?"""
+    leading, _ = _split(hook.pid)
+    return "-C" in leading or bool(hook.env.get("GIT_PREFIX")) or _is_by_writer(hook)
+
+
+def _split(pid: int) -> tuple[list[str], list[str]]:
+    """Git's own options, and its command with the arguments."""
+    words = processes.command_line(pid)[1:]
+    start = len(words) - len(arguments(words, GIT_OPTIONS, leading=True).operands)
+    return words[:start], words[start:]
+
+
+def _is_by_writer(hook: HookCall) -> bool:
+    return os.path.basename(hook.env.get("GIT_INDEX_FILE", "")).startswith(PRIVATE_INDEX)
+
+
+def _selection(git_pid: int) -> tuple[str, ...]:
+    """The options by which `synapse-git commit`, the parent of that process, chose whose changes go in."""
+    parent, *_ = processes.look_up(git_pid) or (0,)
+    words = processes.command_line(parent)
+    found = []
+    for name in ("of", "turn", "agent"):
+        for value in filter(None, all_values(words, name)):
+            found += [f"--{name}", value]
+    if "--force" in words:
+        found.append("--force")
+    return tuple(found)

@@ -1,0 +1,82 @@
+"""The guard's advice keeps the options and limits of the refused command. Each test runs it."""
+
+import pytest
+
+from tests.changes.recorded import numbered
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+def advice(text, sentence):
+    (line,) = [line for line in text.splitlines() if line.startswith(sentence)]
+    return line.partition(":  ")[2]
+
+
+def status(box):
+    return box.done("git", "status", "--porcelain").splitlines()
+
+
+@pytest.fixture
+def agent(box, repo):
+    """The person has an edit in docs/guide.md."""
+    box.write("docs/guide.md", numbered())
+    box.done("sh", "-c", "git commit -qam guide && synapse-git agents install claude")
+    box.write("docs/guide.md", numbered() + "MINE\n")
+    return SimulatedAgent(box, repo, "s1")
+
+
+@pytest.mark.parametrize("line", ["git add -A && git commit --amend --no-edit", "git -C src commit -a --amen -C HEAD"])
+def test_the_advice_for_an_amend_amends(box, agent, line):
+    agent.run("echo one >>src/a.py && git commit -qm fix src/a.py")
+    agent.run("echo two >>src/a.py")
+    agent.run(advice(agent.dry_run(line).reason, "Commit only your own"))
+    assert box.done("git", "log", "-2", "--format=%s") == "fix\nguide\n"
+    assert status(box) == [" M docs/guide.md"]
+
+
+def test_gits_hook_repeats_the_options_and_the_directory(box, repo):
+    box.done("synapse-git", "claim", "src/b.py", "--agent", "bob")
+    for path in ("src/a.py", "src/b.py", "src/message"):
+        box.write(path, "new text\n")
+    words = ("-C", repo / "src", "-c", "user.name=A B", "commit", "-asF", "message")
+    refusal = box.git(*words, cwd=repo.parent).err
+    box.done("sh", "-c", advice(refusal, "Commit the rest"), cwd=repo.parent)
+    assert box.done("git", "log", "-1", "--format=%B").startswith("new text\n\nSigned-off-by: ")
+    assert "-c 'user.name=A B' commit" in refusal
+    assert status(box) == [" M src/b.py", "?? src/message"]
+
+
+def test_the_advice_for_one_shared_file_commits_only_that_file(box, agent):
+    agent.edit("docs/guide.md", "line 2\n", "two\n")
+    agent.run("echo later >>src/a.py")
+    agent.run(advice(agent.dry_run("git commit -m 'One file' docs/guide.md").reason, "Commit only your own lines"))
+    assert box.done("git", "show", "--name-only", "--format=%s") == "One file\n\ndocs/guide.md\n"
+    assert status(box) == [" M docs/guide.md", " M src/a.py"]
+
+
+def test_advice_that_cannot_amend_says_so(agent):
+    agent.run("echo one >>src/a.py && git commit -qm fix src/a.py")
+    agent.edit("docs/guide.md", "line 2\n", "two\n")
+    assert "as a new commit (this command has no --amend)" in agent.dry_run("git commit -a --amend -m x").reason
+
+
+def test_the_advice_for_many_files_takes_none_that_the_commit_left_out(box, agent):
+    agent.run("for n in $(seq 12); do echo $n >docs/new$n; done; echo later >>src/a.py; echo x >scratch")
+    agent.run(advice(agent.dry_run("git add docs && git commit -m docs").reason, "Commit only your own"))
+    assert status(box) == [" M docs/guide.md", " M src/a.py", "?? scratch"]
+
+
+@pytest.mark.parametrize("line", ["git checkout HEAD^ -- .", "git restore --source HEAD^ ."])
+def test_own_files_are_restored_from_the_same_commit(repo, agent, line):
+    earlier = (repo / "src/a.py").read_text()
+    agent.run("echo one >>src/a.py && git commit -qm fix src/a.py")
+    agent.run("echo two >>src/a.py")
+    agent.run(advice(agent.dry_run(line).reason, "Only your own files"))
+    assert (repo / "src/a.py").read_text() == earlier
+    assert "MINE" in (repo / "docs/guide.md").read_text()
+
+
+def test_own_files_are_stashed_with_the_same_options(box, agent):
+    agent.run("echo one >>src/a.py && git add src/a.py && echo two >>src/a.py")
+    agent.run(advice(agent.dry_run("git stash push -k -m 'for later'").reason, "Only your own files"))
+    assert "for later" in box.done("git", "stash", "list")
+    assert status(box) == [" M docs/guide.md", "M  src/a.py"]
