@@ -78,7 +78,8 @@ def test_inv_ck_2_requests_from_a_clock_that_lies_apart_are_refused_by_name(time
         assert "the clock of b is" in refused.text and ("ahead of that of a" in refused.text) is (ahead_s > 0)
         assert timed.a.synapse("status", "--json").json()["claims"] == []
     timed.edges.set(-5.0)
-    assert reason(timed.b, "claim", "src", "-t", "late") == ""
+    # The owner refuses what is dated before it began to listen, which may be less than five seconds ago.
+    until(lambda: reason(timed.b, "claim", "src", "-t", "late") == "", 5.0 + PROMPTLY_S)
     assert reason(timed.a, "claim", "src") == "SCOPE_CONFLICT"
 
 
