@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import compileall
 import fcntl
+import functools
 import importlib.util
 import io
 import shutil
@@ -26,6 +27,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import checkout
 from tests.box import Box
 
 RELEASES = (
@@ -78,7 +80,7 @@ class Installation:
             script = root / "bin" / name
             script.write_text(_SCRIPT.format(python=self.python))
             script.chmod(0o755)
-        self._install(self.source)
+        self._install(self.source, shutil.copytree)
 
     def activate(self, box: Box):
         """Put this installation first on the box's PATH."""
@@ -90,14 +92,14 @@ class Installation:
         for package in self._installed:
             package.rename(old / package.name)  # a running hub may be writing bytecode there
         shutil.rmtree(old, ignore_errors=True)
-        self._install(_CHECKOUT)
+        self._install(_CHECKOUT, functools.partial(checkout.copy, with_bytecode=True))
 
-    def _install(self, source):
-        """Copy what the wheel of ``source`` would hold."""
+    def _install(self, source, copy):
+        """Copy what the wheel of ``source`` would hold. ``copy`` copies one directory, and returns the new one."""
         wheel = tomllib.loads((source / "pyproject.toml").read_text())["tool"]["hatch"]["build"]["targets"]["wheel"]
-        self._installed = [shutil.copytree(source / path, self._site / Path(path).name) for path in wheel["packages"]]
+        self._installed = [copy(source / path, self._site / Path(path).name) for path in wheel["packages"]]
         for path, target in wheel.get("force-include", {}).items():
-            shutil.copytree(source / path, self._site / target)
+            copy(source / path, self._site / target)
 
 
 def _compiled(commit):

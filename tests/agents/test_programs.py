@@ -2,7 +2,6 @@
 
 import ast
 import json
-import shutil
 import sys
 import sysconfig
 import venv
@@ -12,6 +11,7 @@ import synapse_git
 import synapse_hooks
 import synapse_hub
 from synapse_git.agents.programs import PROGRAMS
+from tests import checkout
 
 PACKAGES = [Path(package.__file__).parent for package in (synapse_git, synapse_hooks, synapse_hub)]
 
@@ -52,7 +52,7 @@ def install_with_quill(root):
     site = Path(sysconfig.get_path("purelib", "venv", {"base": str(root)}))
     (site / "dependencies.pth").write_text(f"{sysconfig.get_path('purelib')}\n{sysconfig.get_path('platlib')}\n")
     for package in PACKAGES:
-        shutil.copytree(package, site / package.name)
+        checkout.copy(package, site / package.name, with_bytecode=True)
     (site / "synapse_git/agents/programs/quill.py").write_text(PROGRAM)
     (site / "synapse_hub/guard/dialects/quill.py").write_text(DIALECT)
     return root / "bin/python", "-m", "synapse_git"

@@ -13,14 +13,13 @@ from pathlib import Path
 
 import pytest
 
+from tests import checkout
 from tests.box import PROGRAMS, Box
 from tests.faults.scale import long_only, variants
 from tests.waiting import until
 
-ROOT = Path(__file__).resolve().parent.parent.parent
 # What a machine's owner sets so that packages can be fetched at all.
 _REACH = ("PIP_", "UV_", "SSL_", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
-_NOT_COPIED = shutil.ignore_patterns(".*", "dist", "build", "tests")
 
 
 @pytest.fixture
@@ -36,8 +35,7 @@ def newcomer(tmp_path: Path) -> Iterator[Box]:
 
 
 def _clone(where: Path) -> Path:
-    shutil.copytree(ROOT, where, ignore=_NOT_COPIED, symlinks=True)
-    return where
+    return checkout.copy(checkout.ROOT, where, ":!.*", ":!tests")
 
 
 def _links(box: Box) -> list[Path]:

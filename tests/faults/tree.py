@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib.util import cache_from_source
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
+
+from tests import checkout
 
 ROOT = Path(__file__).resolve().parents[2]
 """The tree that this module lies in."""
@@ -52,15 +53,10 @@ def apply(broken: Breakage, root: Path) -> None:
 
 
 @contextmanager
-def copy(*broken: Breakage, source: Path = ROOT) -> Iterator[Path]:
+def copy(*broken: Breakage) -> Iterator[Path]:
     """The root of a scratch copy with each of ``broken`` applied."""
     with TemporaryDirectory(prefix="tree-", ignore_cleanup_errors=True) as scratch:
-        root = Path(scratch)
-        for part in _PARTS:
-            if (source / part).is_dir():
-                shutil.copytree(source / part, root / part, ignore=shutil.ignore_patterns("test_*", "*.pyc.*"))
-            else:
-                shutil.copy(source / part, root / part)
+        root = checkout.copy(ROOT, Path(scratch), *_PARTS, ":!*/test_*", with_bytecode=True)
         for one in broken:
             apply(one, root)
         yield root
