@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from tests.days import limits, snapshot
-from tests.days.facts import Act, Actor, Facts, Kind
+from tests.days.exemptions import Exemption
+from tests.days.facts import Act, Actor, Facts, Kind, Turn
 from tests.days.limits import Finding
 from tests.days.machine import Machine, Result
 from tests.days.project import Project
@@ -91,12 +92,19 @@ class Day:
             watcher(self, act)
         return act
 
-    def query(self, machine: Machine, arguments: str) -> Result:
+    def query(self, machine: Machine, arguments: str, root: Path | None = None) -> Result:
         """Ask the product for JSON. This changes nothing, so it is not in the script."""
-        result = machine.run(f"synapse-git {arguments} --json")
+        result = machine.run(f"synapse-git {arguments} --json", root)
         if "Traceback" in result.text or not result.out:
             self.fail("a command crashed", f"synapse-git {arguments} --json", result.text)
         return result
+
+    def listed(self, turn: Turn) -> dict | None:
+        """The turn's row in ``turns --json``."""
+        for row in self.query(turn.session.machine, "turns --all").json()["turns"]:
+            if row["prompt"] == turn.prompt:
+                return row
+        return None
 
     def patiently(self) -> Iterator[None]:
         """Yield until the hub has had ample time for its background work. The caller leaves the loop when content."""
@@ -115,6 +123,9 @@ class Day:
 
     def count(self, table: str, name: str, times: int = 1) -> None:
         self.counts[table, name] += times
+
+    def exempt(self, exemption: Exemption, times: int = 1) -> None:
+        self.count("exemption", exemption.value, times)
 
     def fail(self, kind: str, detail: str, said: str = "", paths: Sequence[str] | set[str] = ()) -> None:
         """Raises: Violation, unless a stated limit covers the finding."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from tests.days.machine import Machine
-from tests.days.marks import NONE, Marks, union
+from tests.days.marks import NONE, Marks, Order, union
 from tests.days.session import Call, Session
 from tests.days.snapshot import Snapshot
 
@@ -66,6 +66,11 @@ class Act:
         before, after = self.before.worktrees[self.root].files, self.after.worktrees[self.root].files
         return union(before.get(path, NONE) ^ after.get(path, NONE) for path in {*before, *after})
 
+    @property
+    def moved(self) -> Marks:
+        """The marks that went from one file of its worktree to another."""
+        return self.touched - self.added - self.removed
+
     def _in_files(self, snapshot: Snapshot) -> Marks:
         worktree = snapshot.worktrees.get(self.root)
         return worktree.marks if worktree else NONE
@@ -75,6 +80,9 @@ class Act:
 class Turn:
     """``either``: marks that its discards and resolutions touched. Git wrote those, but at the agent's wish.
 
+    ``moved``: marks that it took from one file to another.
+    ``earlier``: the content of each file before the turn first changed it, or None if there was no such file.
+    ``disturbed_by``: the first act that changed or committed one of those files, and was no write of this turn.
     ``agent`` and ``number`` are what the product calls the turn, once it has ended.
     """
 
@@ -83,18 +91,25 @@ class Turn:
     wrote: Marks = NONE
     removed: Marks = NONE
     either: Marks = NONE
+    moved: Marks = NONE
+    earlier: dict[str, str | None] = field(default_factory=dict)
+    disturbed_by: Act | None = None
     agent: str = ""
     number: int = 0
 
 
 @dataclass
 class Loss:
-    """Marks that are gone, and the commands that were printed to bring them back."""
+    """Marks that are gone, and the commands that were printed to bring them back.
+
+    ``follows_a_yes``: the question was about something else. The person notices such a loss only in the evening.
+    """
 
     machine: Machine
     root: Path
     marks: Marks
     commands: tuple[str, ...]
+    follows_a_yes: bool
 
 
 @dataclass
@@ -107,6 +122,11 @@ class Facts:
     ``merged``: for each tip of a pull request that the colleague merged, the base's commit after that.
     ``looked_at``: the name and commit of each branch of somebody else that a person has checked out.
     ``wanted_copies``: the files that a person has had written beside another, to merge by hand.
+    ``listed_turns``: all turns that have ended. ``ended_turns``: those of them that no step has tried to undo.
+    ``versions``: the marks of every version that a file has had.
+    ``makers``: all who have ever made a change, such as ``-old_0003``, on a machine.
+    ``writers``: those of them whose change it can be now, in a worktree.
+    ``moved_by``: the marks that each has taken to another file.
     """
 
     bases: dict[str, str] = field(default_factory=dict)
@@ -119,7 +139,15 @@ class Facts:
     written_in: dict[str, str] = field(default_factory=dict)
     open_turns: dict[Session, Turn] = field(default_factory=dict)
     ended_turns: list[Turn] = field(default_factory=list)
+    listed_turns: list[Turn] = field(default_factory=list)
+    versions: set[Order] = field(default_factory=set)
+    makers: dict[tuple[Machine, str], set[Actor]] = field(default_factory=dict)
+    writers: dict[tuple[Path, str], set[Actor]] = field(default_factory=dict)
+    moved_by: dict[Actor, Marks] = field(default_factory=dict)
     losses: list[Loss] = field(default_factory=list)
+
+    def first_paths(self, wanted: Marks) -> set[str]:
+        return {self.written_in[mark] for mark in wanted}
 
     def chain(self, name: str) -> list[str]:
         """The branch's base, that one's base, and so on. The last is long-lived. Empty for a long-lived branch."""

@@ -1,14 +1,18 @@
 """The findings that are no fault: the manual states the limit, and the product admits it at the time.
 
 Nothing else may excuse a finding. Each entry names the place in the manual, and is counted in the summary.
+See `exemptions` for what the properties do not judge.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
 from tests.days.worlds import World
+
+_SHARED_FILE = re.compile(r'"path": "(\S+)", "status": "(\w+)".*"others": \["')
 
 
 class Finding(NamedTuple):
@@ -29,8 +33,20 @@ def _base_is_not_clear(world: World, finding: Finding) -> bool:
     return has_no_log and finding.kind == "false conflict" and '"caveat": "unclear_base"' in finding.said
 
 
+def _diff_shows_a_whole_file(world: World, finding: Finding) -> bool:
+    """The file is filtered or deleted, and the diff names its other writers."""
+    if finding.kind != "a diff has another's change":
+        return False
+    for path, status in _SHARED_FILE.findall(finding.said):
+        is_filtered = "filter=" in world.attributes.rule and path.endswith(".txt")
+        if path in finding.paths and (is_filtered or status == "deleted"):
+            return True
+    return False
+
+
 LIMITS: dict[str, Limit] = {
     "a side whose base is not clear is compared with each (landing.md, Bases)": _base_is_not_clear,
+    "a diff has all of a filtered or deleted file (changes.md, Filtered files; Limits)": _diff_shows_a_whole_file,
 }
 
 

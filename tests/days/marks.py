@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import re
+from collections import Counter
 from collections.abc import Iterable
-from pathlib import Path
 
 Marks = frozenset[str]
+Order = tuple[str, ...]
+"""The marks of one file, from top to bottom."""
 NONE: Marks = frozenset()
 _MARK = re.compile(r"\b[a-z]+[0-9]*_[0-9]{4}\b")
 
 
 def find(text: str) -> Marks:
     return frozenset(_MARK.findall(text))
+
+
+def in_order(text: str) -> Order:
+    return tuple(_MARK.findall(text))
 
 
 def line(mark: str) -> str:
@@ -31,17 +36,10 @@ def union(sets: Iterable[Marks]) -> Marks:
     return NONE.union(*sets)
 
 
+def repeated(files: Iterable[Iterable[str]]) -> Marks:
+    counts = Counter(mark for file in files for mark in file)
+    return frozenset(mark for mark, count in counts.items() if count > 1)
+
+
 def show(marks: Marks) -> str:
     return ", ".join(sorted(marks))
-
-
-def in_files(root: Path) -> dict[str, Marks]:
-    """The marks of each file below ``root``, also of ignored ones."""
-    found = {}
-    for directory, folders, names in os.walk(root):
-        if ".git" in folders:
-            folders.remove(".git")
-        for name in set(names) - {".git"}:
-            file = Path(directory, name)
-            found[str(file.relative_to(root))] = find(file.read_text(errors="replace"))
-    return dict(sorted(found.items()))

@@ -39,6 +39,7 @@ class Oracle:
         self._objects = subprocess.Popen(["git", "cat-file", "--batch"], env=self._env, **pipes)
         self.marks = cache(self._marks)
         self.history = cache(self._history)
+        self.files = cache(self._files)
 
     def close(self) -> None:
         with self._objects:
@@ -59,6 +60,18 @@ class Oracle:
         start = self.marks(self.merge_base(commit, since))
         return Change(self.marks(commit) - start, start - self.marks(commit))
 
+    def commits_called(self, subject: str, tips: Iterable[str]) -> list[str]:
+        lines = self._git("log", "--format=%H %s", *tips).stdout.splitlines()
+        return [line.split()[0] for line in lines if line.partition(" ")[2] == subject]
+
+    def added_by(self, commit: str) -> Marks:
+        """The marks that a commit or a stash entry has over its first parent."""
+        return self.history(commit) - self.history(f"{commit}^")
+
+    def differences(self, one: str, other: str) -> set[str]:
+        """The paths whose marks are not the same in both commits."""
+        return {path for path, _ in self.files(one).items() ^ self.files(other).items()}
+
     def merge(self, one: str, other: str) -> str | None:
         """The merge commit, or None if they conflict."""
         merged = self._git("merge-tree", "--write-tree", one, other)
@@ -76,6 +89,9 @@ class Oracle:
             return head
         return self._git("commit-tree", "-m", "Uncommitted", "-p", head, tree).stdout.strip()
 
+    def in_lfs(self, digest: str) -> str:
+        return (self._top / "lfs/objects" / digest[:2] / digest[2:4] / digest).read_text()
+
     def _marks(self, name: str) -> Marks:
         """The marks in a commit's files, in a tree or in a blob."""
         kind, content = self._read(name)
@@ -83,10 +99,22 @@ class Oracle:
             return self.marks(content.split()[1].decode())
         if kind == "tree":
             return marks.union(map(self.marks, _entries(content)))
+        return marks.find(self._text(content))
+
+    def _files(self, commit: str) -> dict[str, marks.Order]:
+        """The marks of each source file in a commit."""
+        files = {}
+        for line in self._git("ls-tree", "-r", commit, "src").stdout.splitlines():
+            _, _, blob, path = line.split()
+            files[path] = marks.in_order(self._text(self._read(blob)[1]))
+        return files
+
+    def _text(self, content: bytes) -> str:
+        """A blob's text, with what it points to in Git LFS."""
         text = content.decode(errors="replace")
         for digest in _LFS_POINTER.findall(text):
-            text += (self._top / "lfs/objects" / digest[:2] / digest[2:4] / digest).read_text()
-        return marks.find(text)
+            text += self.in_lfs(digest)
+        return text
 
     def _history(self, commit: str) -> Marks:
         """The marks in a commit and all of its ancestors."""

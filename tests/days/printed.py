@@ -22,6 +22,11 @@ def commands(text: str) -> list[str]:
     return list(dict.fromkeys(found))
 
 
+def names(text: str, path: str) -> bool:
+    """Is the path a word of the text, or the end of a longer path there?"""
+    return bool(re.search(rf"(?<![\w.-]){re.escape(path)}(?!\.?[\w/-])", text))
+
+
 def text_of(result: Result) -> str:
     """What a command printed, with each string of a JSON document on a line of its own."""
     if not result.out.startswith("{"):

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from tests.days import limits, worlds
+from tests.days.exemptions import Exemption
 from tests.days.play import Outcome
 from tests.days.steps import STEPS
 
@@ -45,6 +46,7 @@ def mostly_refused(counts: Counts) -> list[str]:
 def summary(outcomes: Sequence[Outcome]) -> str:
     counts = total(outcomes)
     expected = {**worlds.ROWS, "theme": (), "step": STEPS, "property": (), "rate": (), "limit": limits.LIMITS}
+    expected["exemption"] = [exemption.value for exemption in Exemption]
     lines = []
     for table, names in expected.items():
         counted = sorted(name for one, name in counts if one == table and name not in names)

@@ -25,12 +25,13 @@ class Reply(NamedTuple):
 
 
 class Call(NamedTuple):
-    """How a command or a tool call went. ``told``: all that the hooks said."""
+    """How a command or a tool call went. ``told``: all that the hooks said. ``question``: what they asked."""
 
     result: Result
     ran: bool = True
     asked: bool = False
     told: str = ""
+    question: str = ""
 
 
 class Session:
@@ -89,15 +90,16 @@ class Session:
         about = {"tool_name": tool, "tool_input": given, "tool_use_id": f"toolu_{uuid.uuid4().hex}"}
         before = self.event("PreToolUse", **about)
         asked = before.decision == "ask"
+        question = before.text if asked else ""
         if before.decision == "deny" or (asked and not says_yes):
-            return Call(Result(1), ran=False, asked=asked, told=before.text)
+            return Call(Result(1), ran=False, asked=asked, told=before.text, question=question)
         result = run()
         if result.code:
             after = self.event("PostToolUseFailure", **about, error=f"Exit code {result.code}", is_interrupt=False)
         else:
             after = self.event("PostToolUse", **about, tool_response={"stdout": result.out, "stderr": result.err})
         batch = self.event("PostToolBatch", tool_calls=[about])
-        return Call(result, asked=asked, told=before.text + after.text + batch.text)
+        return Call(result, asked=asked, told=before.text + after.text + batch.text, question=question)
 
     def _commands(self, event: str, tool: str) -> list[str]:
         """Hooks that run in the background only wake an idle session, and are left out."""

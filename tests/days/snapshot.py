@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections import Counter
+import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 from tests.days import marks
@@ -17,19 +18,28 @@ _REFS = "for-each-ref --format='%(refname:short) %(objectname)' refs/heads refs/
 
 @dataclass(frozen=True)
 class Worktree:
-    """``branch`` is empty if HEAD is detached. ``files``: the marks of each file. ``index``: the blob of each path."""
+    """``branch`` is empty if HEAD is detached. ``texts``: each file's content. ``index``: the blob of each path."""
 
     machine: Machine
     root: Path
     branch: str
     head: str
-    files: dict[str, Marks]
+    texts: dict[str, str]
     index: dict[str, str]
     unmerged: tuple[str, ...]
 
     @property
     def name(self) -> str:
         return self.branch or self.root.name
+
+    @cached_property
+    def files(self) -> dict[str, Marks]:
+        return {path: marks.find(text) for path, text in self.texts.items()}
+
+    @property
+    def sources(self) -> dict[str, str]:
+        """The content of the files that steps edit and Git does not ignore."""
+        return {path: text for path, text in self.texts.items() if path.endswith((".py", ".txt"))}
 
     @property
     def marks(self) -> Marks:
@@ -38,8 +48,11 @@ class Worktree:
     @property
     def copies(self) -> Marks:
         """The marks that are in several files, as when Git has restored a file that was moved."""
-        counts = Counter(mark for found in self.files.values() for mark in found)
-        return frozenset(mark for mark, count in counts.items() if count > 1)
+        return marks.repeated(self.files.values())
+
+    def differences(self, other: Worktree) -> set[str]:
+        """The paths of the files that are not the same in both."""
+        return {path for path, _ in self.texts.items() ^ other.texts.items()}
 
 
 @dataclass(frozen=True)
@@ -112,7 +125,19 @@ def _worktrees(machine: Machine) -> Iterator[Worktree]:
         fields = dict(line.partition(" ")[::2] for line in paragraph.splitlines())
         root = Path(fields["worktree"])
         branch = fields.get("branch", "").removeprefix("refs/heads/")
-        yield Worktree(machine, root, branch, fields["HEAD"], marks.in_files(root), *_index(machine, root))
+        yield Worktree(machine, root, branch, fields["HEAD"], _texts(root), *_index(machine, root))
+
+
+def _texts(root: Path) -> dict[str, str]:
+    """The content of each file below ``root``, also of ignored ones."""
+    found = {}
+    for directory, folders, names in os.walk(root):
+        if ".git" in folders:
+            folders.remove(".git")
+        for name in set(names) - {".git"}:
+            file = Path(directory, name)
+            found[str(file.relative_to(root))] = file.read_bytes().decode(errors="replace")
+    return dict(sorted(found.items()))
 
 
 def _index(machine: Machine, root: Path) -> tuple[dict[str, str], tuple[str, ...]]:

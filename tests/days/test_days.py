@@ -12,7 +12,7 @@ from tests.days import printed, programs, report, worlds
 from tests.days.play import play, theme_of
 from tests.days.steps.drawing import Theme
 
-SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
+SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839, 1000)
 
 
 @pytest.fixture(scope="module")
@@ -44,7 +44,7 @@ def test_a_day_violates_no_property(outcome_of, seed):
 
 def test_the_days_exercise_every_property_and_are_not_mostly_refused(outcome_of):
     counts = report.total([outcome_of(seed) for seed in SEEDS if can_be_played(seed)])
-    assert {name[0] for table, name in counts if table == "property"} == set("123456")
+    assert {name[0] for table, name in counts if table == "property"} == set("1234567")
     assert not report.mostly_refused(counts)
 
 

@@ -1,5 +1,13 @@
-"""The six properties, one in each file. `WATCHERS` see every act; the steps that type a command call the others."""
+"""The seven properties. `WATCHERS` see every act; the steps that type a command call the other checks."""
 
-from tests.days.properties import commands_run, no_loss, right_pushes, true_turns
+from tests.days.properties import commands_run, no_loss, right_pushes, same_order, true_turns, true_undos, true_writers
 
-WATCHERS = (commands_run.watch, true_turns.watch, right_pushes.watch, no_loss.watch)
+WATCHERS = (
+    commands_run.watch,
+    same_order.watch,
+    true_turns.watch,
+    true_undos.watch,
+    true_writers.watch,
+    right_pushes.watch,
+    no_loss.watch,
+)

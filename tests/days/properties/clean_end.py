@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
 from tests.days.machine import Machine
 
 # These tell what has happened, and wait until the person has read them.
@@ -19,6 +20,7 @@ def check(day: Day, machine: Machine) -> None:
             break
     if left:
         day.fail("something is left at the end", "; ".join(left))
+    day.exempt(Exemption.NEWS, len(status["needs_you"]))
     if _removed_worktrees(status):
         _check_forgotten(day, machine)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind
 
 _BUG = 70
@@ -34,6 +35,7 @@ def check_printed(day: Day, act: Act) -> None:
     is_misused = act.kind is Kind.PRODUCT and act.call.result.code == _WRONG_USAGE
     if is_misused or _REJECTED.search(act.said):
         day.fail("a printed command does not run", act.command, act.said)
+    day.exempt(Exemption.ADVICE_STOPPED)
 
 
 def check_hub_logs(day: Day) -> None:

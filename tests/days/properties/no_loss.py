@@ -1,11 +1,12 @@
-"""1. No mark vanishes, unless its writer removed it, the person said yes, or a printed command brings it back."""
+"""1. No mark vanishes, unless its writer removed it, the person said yes to it, or a printed command brings it back."""
 
 from __future__ import annotations
 
 import re
 
-from tests.days import marks, printed
+from tests.days import marks, printed, questions
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind, Loss
 from tests.days.machine import Machine
 from tests.days.marks import Marks
@@ -18,13 +19,18 @@ _MAX_COMMANDS = 8
 
 def watch(day: Day, act: Act) -> None:
     day.count("property", "1 no loss: acts")
-    gone = act.before.all_marks(day.oracle) - act.after.all_marks(day.oracle) - day.facts.given_up
-    _note_given_up(day, act)
+    gone = act.before.all_marks(day.oracle) - act.after.all_marks(day.oracle)
+    day.exempt(Exemption.GIVEN_UP, len(gone & day.facts.given_up))
+    gone -= day.facts.given_up
+    approved = _approved(day, act, gone)
+    _note_given_up(day, act, approved)
     _note_returned(day, act)
     if act.kind is Kind.PRODUCT:
         _check_command(day, act, gone)
     elif isinstance(act.actor, Session):
-        _check_call(day, act, gone)
+        _check_call(day, act, gone, approved)
+    else:
+        day.exempt(Exemption.BY_HAND, len(gone))
 
 
 def bring_back(day: Day, loss: Loss) -> None:
@@ -55,15 +61,39 @@ def _missing(day: Day, loss: Loss) -> Marks:
     return loss.marks - day.now.all_marks(day.oracle) - day.facts.given_up
 
 
-def _note_given_up(day: Day, act: Act) -> None:
+def _approved(day: Day, act: Act, gone: Marks) -> Marks:
+    """The marks of others that the call took away with the person's yes."""
+    if not act.call.asked or not act.call.ran:
+        return marks.NONE
+    committed = day.oracle.marks(act.before.worktrees[act.root].head)
+    taken = gone
+    if act.kind in (Kind.EDIT, Kind.DISCARD):
+        taken |= act.removed - committed
+    taken -= _own(act, taken)
+    named = taken & questions.named(day.oracle, act)
+    day.exempt(Exemption.APPROVED, len(named))
+    if questions.has_room_for(act, taken - named):
+        day.exempt(Exemption.APPROVED_UNLISTED, len(taken - named))
+        return taken
+    return named
+
+
+def _own(act: Act, among: Marks) -> Marks:
+    return frozenset(mark for mark in among if marks.writer(mark) == act.actor.name)
+
+
+def _note_given_up(day: Day, act: Act, approved: Marks) -> None:
     """To edit a committed line is ordinary work. So is all that a person does by hand, or has said yes to."""
     if act.kind not in (Kind.EDIT, Kind.DISCARD) or act.root not in act.before.worktrees:
         return
     committed = day.oracle.marks(act.before.worktrees[act.root].head)
     if act.kind is Kind.EDIT:
         day.facts.given_up |= act.removed & committed
-    has_yes = isinstance(act.actor, Machine) or act.call.asked
-    day.facts.given_up |= {one for one in act.removed - committed if has_yes or marks.writer(one) == act.actor.name}
+    removed = act.removed - committed
+    if isinstance(act.actor, Machine):
+        day.facts.given_up |= removed
+    else:
+        day.facts.given_up |= _own(act, removed) | (removed & approved)
 
 
 def _note_returned(day: Day, act: Act) -> None:
@@ -74,22 +104,29 @@ def _note_returned(day: Day, act: Act) -> None:
 
 def _check_command(day: Day, act: Act, gone: Marks) -> None:
     """An undo and its reversal are meant to remove marks, and the fourth property says which."""
-    if gone and "undo " not in act.command:
+    if "undo " in act.command:
+        day.exempt(Exemption.UNDONE, len(gone))
+    elif gone:
         day.fail("a command lost work", marks.show(gone), act.said, act.before.paths_with(gone))
 
 
-def _check_call(day: Day, act: Act, gone: Marks) -> None:
+def _check_call(day: Day, act: Act, gone: Marks, approved: Marks) -> None:
     if act.call.asked:
         _count_question(day, act, gone)
-        return
-    if not act.call.ran:
+    elif not act.call.ran:
         day.count("rate", "calls refused")
-    lost = frozenset(mark for mark in gone if marks.writer(mark) != act.actor.name)
+    own = _own(act, gone)
+    day.exempt(Exemption.OWN_LINES, len(own))
+    lost = gone - own - approved
     if not lost:
         return
-    commands = _advice_for_edit(day, act, lost) or _restoring(act.said) or _advice_in_status(day, act)
+    commands = _advice_for_edit(day, act, lost)
     if commands:
-        day.facts.losses.append(Loss(act.machine, act.root, lost, tuple(commands)))
+        day.exempt(Exemption.QUOTED, len(lost))
+    afterwards = act.said.removeprefix(act.call.question)
+    commands = commands or _restoring(afterwards) or _advice_in_status(day, act)
+    if commands:
+        day.facts.losses.append(Loss(act.machine, act.root, lost, tuple(commands), act.call.asked))
     else:
         day.fail("a loss was not reported", marks.show(lost), act.said, act.before.paths_with(lost))
 
@@ -127,6 +164,7 @@ def _check_no_copies(day: Day, act: Act) -> None:
     copied = after.copies - before.copies
     holders = [path for path, found in before.files.items() if found & copied]
     unnamed = [path for path in holders if path not in act.said and path not in day.facts.wanted_copies]
+    day.exempt(Exemption.KNOWN_COPY, len(holders) - len(unnamed))
     if unnamed:
         day.fail("recover copied a moved file", f"{marks.show(copied)} are also in {unnamed[0]}", act.said, unnamed)
 

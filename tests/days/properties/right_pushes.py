@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from tests.days import marks
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind
 from tests.days.marks import NONE, Marks
 from tests.days.snapshot import Snapshot
@@ -29,8 +30,10 @@ def check_landing(day: Day, act: Act, name: str, landing: dict) -> None:
             day.fail("wrong base", f"{name} began on {chain[0]}, and went into {landing['into']}", act.said)
     if landing["status"] == "already":
         check_merged(day, act, name, tip)
-    if "revert" in " ".join(landing["notes"]) and not day.facts.has_revert and not _was_undone(day, act, name, tip):
-        day.fail("taken for reverted", f"nobody has reverted anything of {name}", act.said)
+    if "revert" in " ".join(landing["notes"]) and not day.facts.has_revert:
+        if not _was_undone(day, act, name, tip):
+            day.fail("taken for reverted", f"nobody has reverted anything of {name}", act.said)
+        day.exempt(Exemption.LIKE_A_REVERT)
 
 
 def check_merged(day: Day, act: Act, name: str, tip: str) -> None:
@@ -86,7 +89,9 @@ def _check_push(day: Day, act: Act, ref: str) -> None:
     published = _history(day, act.before, day.published(day.facts.leads_to(branch)))
     lower = marks.union(_history(day, act.before, f"origin/{base}") for base in day.facts.chain(branch))
     pushed = day.oracle.marks(act.before.remote[ref])
-    if dropped := pushed - new - published - lower - day.facts.given_up:
+    dropped = pushed - new - published - lower
+    day.exempt(Exemption.DROPPED_BY_PUSH, len(dropped & day.facts.given_up))
+    if dropped := dropped - day.facts.given_up:
         day.fail("a push removed unmerged work", f"{ref} lost {marks.show(dropped)}", act.said)
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
 from tests.days.facts import Act
 from tests.days.machine import Machine
 
@@ -29,15 +30,15 @@ class Side(NamedTuple):
 def check(day: Day, act: Act) -> None:
     """``act`` has run ``conflicts --json``."""
     report = act.call.result.json()
-    if "conflicts" not in report:
-        day.count("property", "3 true conflicts: it says that it compared nothing")
+    if "conflicts" not in report and not act.succeeded and report.get("detail"):
+        day.exempt(Exemption.NOTHING_COMPARED)
         return
     sides = _sides(day, act.machine)
-    reported = {_pair(day, sides, conflict) for conflict in report["conflicts"]}
+    reported = {_pair(day, sides, conflict) for conflict in report.get("conflicts", ())}
     doubted = {_pair(day, sides, conflict) for conflict in report.get("uncertain", ())}
-    not_compared = {_name(day, sides, side) for side in report["unknown"]}
+    not_compared = {_name(day, sides, side) for side in report.get("unknown", ())}
     verdicts = _verdicts(day, act, sides)
-    for conflict in report["conflicts"]:
+    for conflict in report.get("conflicts", ()):
         if (pair := _pair(day, sides, conflict)) not in verdicts:
             detail = f"{_show(pair)} have different bases, and will never be merged"
             day.fail("false conflict", detail, json.dumps(conflict))
@@ -45,7 +46,14 @@ def check(day: Day, act: Act) -> None:
         day.count("property", f"3 true conflicts: pairs, Git says {_WORDS[verdict]}")
         if verdict is False and pair in reported:
             day.fail("false conflict", f"Git merges {_show(pair)}", act.said)
-        if verdict and pair not in reported | doubted and not pair & not_compared:
+        day.exempt(Exemption.NO_VERDICT, verdict is None)
+        if not verdict or pair in reported:
+            continue
+        if pair in doubted:
+            day.exempt(Exemption.UNCERTAIN_CONFLICT)
+        elif pair & not_compared:
+            day.exempt(Exemption.NOT_COMPARED)
+        else:
             day.fail("false merges cleanly", f"{_show(pair)} conflict in Git", act.said)
     _check_elsewhere(day, act, sides)
 
@@ -60,6 +68,9 @@ def _check_elsewhere(day: Day, act: Act, ours: dict[str, Side]) -> None:
             verdict = _with_each_other(day, one, other, refs[one.base]) if one.base == other.base else False
             verdicts[one.name, other.name] = verdict
             day.count("property", f"3 true conflicts: pairs elsewhere, Git says {_WORDS[verdict]}")
+            day.exempt(Exemption.NO_VERDICT, verdict is None)
+        else:
+            day.exempt(Exemption.RELATED)
     result = act.call.result
     for _ in day.patiently():
         finding = _disagreement(day, result.json(), verdicts)
@@ -73,20 +84,32 @@ def _check_elsewhere(day: Day, act: Act, ours: dict[str, Side]) -> None:
 
 def _disagreement(day: Day, report: dict, verdicts: dict[tuple[str, str], bool | None]) -> tuple[str, str] | None:
     reported, named = set(), set()
-    for conflict in report["elsewhere"]:
+    for conflict in report.get("elsewhere", ()):
         ours, theirs = conflict["ours"], conflict["theirs"]
         pair = (ours["branch"] or Path(ours["worktree"]).name, theirs["branch"].removeprefix("origin/"))
         named.add(pair)
         is_pushed_copy = theirs["kind"] == "fetched" and not pair[1].startswith(day.project.colleague.name)
         if not is_pushed_copy and any(file["kind"] not in ("unknown", "driver") for file in conflict["files"]):
             reported.add(pair)
-    has_gaps = report["unknown"] or report.get("unknown_elsewhere")
+    gaps = [*report.get("unknown", ()), *report.get("unknown_elsewhere", ())]
     for pair, verdict in verdicts.items():
         if verdict is False and pair in reported:
             return "false conflict elsewhere", f"Git merges {_show(pair)}, or they have different bases"
-        if verdict and pair not in named and not has_gaps:
+        if verdict and pair not in named and not any(_covers(gap, pair) for gap in gaps):
             return "false merges cleanly elsewhere", f"{_show(pair)} conflict in Git"
+    conflicting = {pair for pair, verdict in verdicts.items() if verdict}
+    day.exempt(Exemption.NOT_COMPARED, len(conflicting - named))
+    day.exempt(Exemption.UNCERTAIN_CONFLICT, len((conflicting & named) - reported))
     return None
+
+
+def _covers(gap: dict, pair: tuple[str, str]) -> bool:
+    """Does what was not compared include a side of the pair? A branch's name begins with that of its machine."""
+    if gap["branch"]:
+        return gap["branch"].removeprefix("origin/") in pair
+    if gap.get("worktree"):
+        return Path(gap["worktree"]).name == pair[0]
+    return pair[1].startswith(gap.get("machine") or "")
 
 
 def _sides_elsewhere(day: Day, machine: Machine) -> list[Side]:

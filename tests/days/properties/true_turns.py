@@ -1,12 +1,12 @@
-"""4. A turn shows exactly the marks that its agent wrote or removed. Its undo touches no others."""
+"""4. A turn shows exactly the marks that its agent wrote or removed. See also `true_undos`."""
 
 from __future__ import annotations
 
-from tests.days import marks
+from tests.days import marks, patches
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind, Turn
-from tests.days.marks import Marks
-from tests.days.oracle import Change
+from tests.days.properties import no_doubt, same_order, true_writers
 
 
 def watch(day: Day, act: Act) -> None:
@@ -17,6 +17,7 @@ def watch(day: Day, act: Act) -> None:
     if act.kind is Kind.EDIT:
         turn.removed |= act.removed - turn.wrote
         turn.wrote = (turn.wrote - act.removed) | act.added
+        turn.moved |= act.moved
         turn.either |= act.touched & act.before.worktrees[act.root].copies
     elif act.kind is Kind.DISCARD:
         turn.either |= act.touched
@@ -27,40 +28,23 @@ def watch(day: Day, act: Act) -> None:
 
 def check_diff(day: Day, turn: Turn) -> None:
     """The turn has just ended."""
-    machine = turn.session.machine
-    listed = [one for one in day.query(machine, "turns --all").json()["turns"] if one["prompt"] == turn.prompt]
     day.count("property", "4 true turns: diffs")
-    shown = {"patch": "", "files": []}
-    if listed:
-        turn.agent, turn.number = listed[0]["agent"], listed[0]["turn"]
+    patch = ""
+    if listed := day.listed(turn):
+        turn.agent, turn.number = listed["agent"], listed["turn"]
         day.facts.ended_turns.append(turn)
-    if listed and listed[0]["files"]:
-        shown = day.query(machine, f"diff {turn.agent} --turn {turn.number}").json()
-    change = _change(shown["patch"])
-    said = f"{listed}\n{shown['patch']}"
-    if extra := (change.added - turn.wrote | change.removed - turn.removed) - turn.either:
-        day.fail("a turn shows another's line", marks.show(extra), said, _paths(day, extra))
-    if missing := (turn.wrote - change.added | turn.removed - change.removed) - turn.either:
-        day.fail("a turn lacks its agent's line", marks.show(missing), said, _paths(day, missing))
-
-
-def check_undo(day: Day, act: Act, turn: Turn) -> None:
-    day.count("property", "4 true turns: undos")
-    touched = marks.NONE
-    for root, worktree in act.before.worktrees.items():
-        touched |= worktree.marks ^ act.after.worktrees[root].marks
-    if others := touched - turn.wrote - turn.removed - turn.either:
-        day.fail("an undo touched another's line", marks.show(others), act.said, _paths(day, others))
-    day.facts.given_up |= touched & turn.wrote
-
-
-def _paths(day: Day, wanted: Marks) -> set[str]:
-    return {day.facts.written_in[mark] for mark in wanted}
-
-
-def _change(patch: str) -> Change:
-    """A line that the patch both removes and adds has only moved."""
-    lines = patch.splitlines()
-    added = marks.find("\n".join(line for line in lines if line.startswith("+")))
-    removed = marks.find("\n".join(line for line in lines if line.startswith("-")))
-    return Change(added - removed, removed - added)
+        day.facts.listed_turns.append(turn)
+        no_doubt.check_turn(day, listed)
+    if listed and listed["files"]:
+        patch = day.query(turn.session.machine, f"diff {turn.agent} --turn {turn.number}").json()["patch"]
+    change = patches.net_change(patch)
+    said = f"{listed}\n{patch}"
+    extra = (change.added - turn.wrote) | (change.removed - turn.removed)
+    missing = (turn.wrote - change.added) | (turn.removed - change.removed)
+    day.exempt(Exemption.EITHER, len((extra | missing) & turn.either))
+    if extra := extra - turn.either:
+        day.fail("a turn shows another's line", marks.show(extra), said, day.facts.first_paths(extra))
+    if missing := missing - turn.either:
+        day.fail("a turn lacks its agent's line", marks.show(missing), said, day.facts.first_paths(missing))
+    same_order.check(day, "a turn", patches.sides(patch), said)
+    true_writers.check_diff(day, turn.session.root, turn.agent)

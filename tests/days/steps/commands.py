@@ -6,9 +6,18 @@ from pathlib import Path
 
 from tests.days import printed
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind
 from tests.days.machine import Machine
-from tests.days.properties import commands_run, no_loss, right_pushes, true_conflicts, true_turns
+from tests.days.properties import (
+    commands_run,
+    no_doubt,
+    no_loss,
+    right_pushes,
+    true_conflicts,
+    true_undos,
+    true_writers,
+)
 from tests.days.snapshot import Worktree
 from tests.days.steps import chores, sessions
 from tests.days.steps.drawing import Theme, a_task, a_worktree, one_of, step
@@ -67,26 +76,31 @@ def commit_one_writer(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.marks != day.oracle.marks(one.head))
     agents = {turn.agent for turn in day.facts.ended_turns if turn.session.root == worktree.root}
     writer = day.dice.choice(["you", *sorted(agents)])
-    _follow_advice(day, day.synapse(worktree.machine, worktree.root, f"commit --of {writer} -m Part{day.number()}"))
+    true_writers.check_diff(day, worktree.root, writer)
+    act = day.synapse(worktree.machine, worktree.root, f"commit --of {writer} -m Part{day.number()}")
+    true_writers.check_commit(day, act)
+    followed = _follow_advice(day, act)
+    if followed and followed.command.startswith("synapse-git commit --of"):
+        true_writers.check_commit(day, followed)
 
 
 @step(1.5, Theme.CHECKOUT)
 def undo(day: Day) -> None:
     turn = one_of(day, [one for one in day.facts.ended_turns[-3:] if one.session.root in day.now.worktrees])
     day.facts.ended_turns.remove(turn)
-    act = day.synapse(turn.session.machine, turn.session.root, f"undo {turn.agent} --turn {turn.number}")
-    true_turns.check_undo(day, act, turn)
+    machine, root = turn.session.machine, turn.session.root
+    command = f"undo {turn.agent} --turn {turn.number}"
+    no_doubt.check_undo(day, day.query(machine, f"{command} --dry-run", root).json())
+    act = day.synapse(machine, root, command)
+    true_undos.check(day, act, turn)
     if act.succeeded and (followed := _follow_advice(day, act)):
-        # The advice reverses this undo, or is to undo an earlier turn.
-        named = (
-            one for one in day.facts.ended_turns if f"undo {one.agent} --turn {one.number} " in f"{followed.command} "
-        )
-        true_turns.check_undo(day, followed, next(named, turn))
+        _check_advice_of_undo(day, act, followed)
 
 
 @step(1, Theme.CHECKOUT)
 def recover(day: Day) -> None:
-    no_loss.bring_back(day, one_of(day, day.facts.losses))
+    noticed = [loss for loss in day.facts.losses if not loss.follows_a_yes]
+    no_loss.bring_back(day, one_of(day, noticed))
 
 
 def tidy_up(day: Day, machine: Machine) -> None:
@@ -101,6 +115,16 @@ def tidy_up(day: Day, machine: Machine) -> None:
         elif _could_go(day, worktree):
             day.count("rate", "worktrees that tidy could remove")
             day.count("rate", "worktrees that tidy could remove, kept")
+
+
+def _check_advice_of_undo(day: Day, undo: Act, followed: Act) -> None:
+    """The advice reverses the undo, or is to undo an earlier turn. That one may have been undone and reversed."""
+    if " --undo " in followed.command:
+        true_undos.check_reversal(day, undo, followed)
+    for turn in day.facts.listed_turns:
+        is_named = f"undo {turn.agent} --turn {turn.number} " in f"{followed.command} "
+        if is_named and turn.session.machine is followed.machine:
+            true_undos.check(day, followed, turn)
 
 
 def _could_go(day: Day, worktree: Worktree) -> bool:
@@ -171,6 +195,7 @@ def _follow_advice(day: Day, act: Act) -> Act | None:
         return None
     command = day.dice.choice(commands)
     kind = Kind.PRODUCT if command.startswith("synapse-git") and "--force" not in command else Kind.GIT
+    day.exempt(Exemption.ADVICE_FORCED, "--force" in command)
     followed = day.run(act.machine, act.root, command, kind)
     commands_run.check_printed(day, followed)
     for worktree in day.now.worktrees_of(act.machine):

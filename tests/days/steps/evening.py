@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.days.day import Day
 from tests.days.facts import Kind
 from tests.days.machine import Machine
-from tests.days.properties import clean_end, commands_run, no_loss
+from tests.days.properties import clean_end, commands_run, no_loss, true_writers
 from tests.days.steps import chores, colleague, commands, sessions
 
 # The colleague settles a conflict for the base. The branch's commits are merged all the same.
@@ -32,6 +32,7 @@ def _hand_in(day: Day, machine: Machine) -> None:
     """Commit what is in each worktree, and have it merged."""
     for worktree in day.now.worktrees_of(machine):
         if day.oracle.commit_files(worktree.root, worktree.head) != worktree.head:
+            true_writers.check_diff(day, worktree.root, "you")
             chores.commit_all(day, machine, worktree.root)
         name = worktree.name
         base = day.now.remote[day.published(day.facts.leads_to(name))]

@@ -1,0 +1,51 @@
+"""Which marks a question has named, by their file, commit or stash entry. A yes covers only those."""
+
+from __future__ import annotations
+
+import re
+
+from tests.days import marks, printed
+from tests.days.facts import Act
+from tests.days.marks import Marks
+from tests.days.oracle import Oracle
+
+_SUBJECT = re.compile(r'"([^"]+)"')
+_MORE = re.compile(r" and (\d+) more")
+
+
+def named(oracle: Oracle, act: Act) -> Marks:
+    stakes = _stakes(act)
+    found = marks.NONE
+    for path, held in _files(oracle, act).items():
+        if printed.names(stakes, path):
+            found |= held
+    clone = act.before.clones[act.machine]
+    tips = [*act.before.remote.values(), *clone.refs.values(), *clone.stashes]
+    tips.append(act.before.worktrees[act.root].head)
+    for subject in _SUBJECT.findall(stakes):
+        found |= marks.union(map(oracle.added_by, oracle.commits_called(subject, tips)))
+    for ref, tip in act.before.remote.items():
+        if f"commits from {ref} that were never fetched" in stakes:
+            found |= oracle.history(tip) - marks.union(map(oracle.history, clone.refs.values()))
+    return found
+
+
+def has_room_for(act: Act, unnamed: Marks) -> bool:
+    """Does the question cut its list short, by at least as many files as have these marks?"""
+    left_out = sum(map(int, _MORE.findall(_stakes(act))))
+    files = [held for held in act.before.worktrees[act.root].files.values() if held & unnamed]
+    return left_out >= max(len(files), 1)
+
+
+def _stakes(act: Act) -> str:
+    """What the call is said to do. A file that only the command or some advice names is not at stake."""
+    return "\n".join(line.partition(" would ")[2] for line in act.call.question.splitlines())
+
+
+def _files(oracle: Oracle, act: Act) -> dict[str, Marks]:
+    """The marks under each path, in the file or staged."""
+    worktree = act.before.worktrees[act.root]
+    files = dict(worktree.files)
+    for path, blob in worktree.index.items():
+        files[path] = files.get(path, marks.NONE) | oracle.marks(blob)
+    return files

@@ -1,0 +1,58 @@
+"""The properties can fail: a day notices a command that was replaced by one which does too little or too much."""
+
+import shlex
+
+import pytest
+
+from tests.days import patches, printed, programs, report
+from tests.days.play import play
+from tests.days.properties.same_order import disorder
+from tests.days.test_days import SEEDS
+
+# The dry run stays real, so that a day has to notice what happened to the files.
+_WRAPPER = """#!/bin/sh
+case "$*" in
+*--dry-run*) ;;
+"{command} "*) {substitute}; exit ;;
+esac
+exec {product} "$@"
+"""
+
+
+@pytest.mark.parametrize(
+    ("command", "substitute", "seed", "kind"),
+    [
+        ("undo", "true", 1000, "an undo did not restore a file"),
+        ("commit --of", "git add -A && git commit -qm Everything", 199, "a commit has another's change"),
+        ("conflicts", "echo {}", 733, "false merges cleanly"),
+    ],
+    ids=["undo", "commit", "conflicts"],
+)
+def test_a_fixed_day_catches_a_substituted_command(command, substitute, seed, kind):
+    assert seed in SEEDS
+    with programs.installed() as directory:
+        program = directory / "synapse-git"
+        product = shlex.quote(str(program.readlink()))
+        program.unlink()
+        program.write_text(_WRAPPER.format(command=command, substitute=substitute, product=product))
+        program.chmod(0o755)
+        outcome = play(seed, directory)
+    assert outcome.finding and outcome.finding.kind == kind, report.script(outcome)
+
+
+@pytest.mark.parametrize(
+    ("order", "fault"),
+    [("ac", ""), ("adbc", ""), ("abdc", ""), ("acb", "c is above b"), ("abb", "b is there 2 times")],
+)
+def test_lines_keep_the_order_of_the_versions_that_had_them(order, fault):
+    assert disorder(tuple(order), {tuple("abc"), tuple("adc")}) == fault
+
+
+def test_a_line_that_one_patch_adds_and_the_next_moves_is_added():
+    change = patches.net_change("+ann_0001\n-ann_0001\n-old_0002\n+ann_0001\n+old_0002\n")
+    assert change == ({"ann_0001"}, set())
+
+
+def test_a_path_is_not_named_by_one_that_begins_with_it():
+    assert printed.names("would overwrite /app/.env.", ".env")
+    assert not printed.names("would overwrite .env.example", ".env")
