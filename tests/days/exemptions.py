@@ -28,6 +28,7 @@ class Exemption(enum.Enum):
     UNDO_REFUSED = "4 undos refused for such a turn"
     UNDO_COMMITTED = "4 marks that an undo left, since they are committed"
     UNDO_OVERTAKEN = "4 marks that an undo did not restore, since their removal is not in the diff"
+    UNDO_IGNORED = "4 new ignored files that an undo left"
     ADVICE_STOPPED = "5 printed commands that ran, and then stopped"
     ADVICE_FORCED = "5 printed commands with --force, judged as the person's own"
     NEWS = "6 items of news that were left unread"

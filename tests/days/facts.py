@@ -81,6 +81,7 @@ class Turn:
     """``either``: marks that its discards and resolutions touched. Git wrote those, but at the agent's wish.
 
     ``moved``: marks that it took from one file to another.
+    ``withdrawn``: marks that it wrote, and removed again after they were committed.
     ``earlier``: the content of each file before the turn first changed it, or None if there was no such file.
     ``disturbed_by``: the first act that changed or committed one of those files, and was no write of this turn.
     ``agent`` and ``number`` are what the product calls the turn, once it has ended.
@@ -92,6 +93,7 @@ class Turn:
     removed: Marks = NONE
     either: Marks = NONE
     moved: Marks = NONE
+    withdrawn: Marks = NONE
     earlier: dict[str, str | None] = field(default_factory=dict)
     disturbed_by: Act | None = None
     agent: str = ""
@@ -145,6 +147,9 @@ class Facts:
     writers: dict[tuple[Path, str], set[Actor]] = field(default_factory=dict)
     moved_by: dict[Actor, Marks] = field(default_factory=dict)
     losses: list[Loss] = field(default_factory=list)
+
+    def movers(self, mark: str) -> set[Actor]:
+        return {actor for actor, moved in self.moved_by.items() if mark in moved}
 
     def first_paths(self, wanted: Marks) -> set[str]:
         return {self.written_in[mark] for mark in wanted}

@@ -15,6 +15,8 @@ def watch(day: Day, act: Act) -> None:
     if turn is None:
         return
     if act.kind is Kind.EDIT:
+        committed = day.oracle.marks(act.before.worktrees[act.root].head)
+        turn.withdrawn |= act.removed & turn.wrote & committed
         turn.removed |= act.removed - turn.wrote
         turn.wrote = (turn.wrote - act.removed) | act.added
         turn.moved |= act.moved

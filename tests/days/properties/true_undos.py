@@ -13,6 +13,8 @@ from tests.days.marks import Marks
 from tests.days.properties import same_order, true_writers
 from tests.days.snapshot import Worktree
 
+_IGNORED = ".env"
+
 
 def watch(day: Day, act: Act) -> None:
     """Record each turn's files as they were before it, and the first act that was more than its own write."""
@@ -61,7 +63,7 @@ def check_reversal(day: Day, undo: Act, reversal: Act) -> None:
 
 
 def _check_others_stay(day: Day, act: Act, turn: Turn) -> None:
-    others = (act.removed - turn.wrote) | (act.added - turn.removed)
+    others = (act.removed - turn.wrote) | (act.added - turn.removed - turn.withdrawn)
     day.exempt(Exemption.EITHER, len(others & turn.either))
     if others := others - turn.either:
         day.fail("an undo touched another's line", marks.show(others), act.said, day.facts.first_paths(others))
@@ -78,7 +80,7 @@ def _check_others_stay(day: Day, act: Act, turn: Turn) -> None:
 
 def _others_lines(worktree: Worktree, turn: Turn) -> Counter[tuple[str, marks.Order]]:
     """Each file's path and marks, without the turn's. A file that the turn has moved may have any path."""
-    own = turn.wrote | turn.removed | turn.either
+    own = turn.wrote | turn.removed | turn.withdrawn | turn.either
     files = Counter()
     for path, text in worktree.texts.items():
         order = tuple(mark for mark in marks.in_order(text) if mark not in own)
@@ -95,7 +97,11 @@ def _check_earlier_files(day: Day, act: Act, turn: Turn) -> None:
     expected = act.before.worktrees[act.root].texts | turn.earlier
     found = act.after.worktrees[act.root].texts
     for path in sorted({*expected, *found}):
-        if found.get(path) != expected.get(path):
+        if found.get(path) == expected.get(path):
+            continue
+        if path == _IGNORED and expected.get(path) is None:
+            day.exempt(Exemption.UNDO_IGNORED)
+        else:
             said = f"{act.said}\nexpected: {expected.get(path)!r}\nfound: {found.get(path)!r}"
             day.fail("an undo did not restore a file", path, said, [path])
 

@@ -32,8 +32,9 @@ def watch(day: Day, act: Act) -> None:
         for change in uncommitted(day, after) - uncommitted(day, before):
             makers = day.facts.makers.setdefault((act.machine, change), set())
             if act.kind is Kind.EDIT:
-                makers.add(act.actor)
-                day.facts.writers[after.root, change] = {act.actor}
+                writers = {act.actor} | _movers_of_deleted(day, act, change[1:])
+                makers.update(writers)
+                day.facts.writers[after.root, change] = writers
                 continue
             # A pop or a recovery brings back an earlier change. A reset makes it anew, except for the person's lines.
             is_persons_line = change.startswith(f"+{act.machine.name}_")
@@ -91,6 +92,15 @@ def check_commit(day: Day, act: Act) -> None:
             _check_exact(day, "a commit", before, names, marks.NONE, act.said)
 
 
+def _movers_of_deleted(day: Day, act: Act, mark: str) -> set[Actor]:
+    """If the act deletes a file whose move is uncommitted, then it was the mover who deleted HEAD's file."""
+    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    deleted = before.texts.keys() - after.texts.keys()
+    if deleted <= day.oracle.files(before.head).keys():
+        return set()
+    return day.facts.movers(mark)
+
+
 def _check_exact(day: Day, what: str, worktree: Worktree, names: set[str], changes: Marks, said: str) -> None:
     """``changes`` must be those that ``names`` have made in the worktree."""
     allowed, required = set(), set()
@@ -116,7 +126,7 @@ def _is_a_copy(day: Day, worktree: Worktree, names: set[str], change: str) -> bo
     present = map(marks.in_order, worktree.sources.values())
     if mark in marks.repeated(present) | marks.repeated(committed.values()):
         return True
-    movers = {_name(day, actor) for actor, moved in day.facts.moved_by.items() if mark in moved}
+    movers = {_name(day, actor) for actor in day.facts.movers(mark)}
     is_restored = any(mark in held and path in worktree.texts for path, held in committed.items())
     return change.startswith("+") and is_restored and bool(movers & names)
 
