@@ -37,7 +37,9 @@ class Reversals:
 
     def at_present_path(self, lost: Version) -> Version:
         """``lost`` under the name that its file has now. Raises: CheckoutError."""
-        has_content_to_place = stat.S_ISREG(lost.copy.mode) and lost.is_kept
+        # An undo that gave a file its old name is reversed by deleting it there, and writing it here.
+        is_deleted_by_undo = lost.was_undone and not (lost.left and lost.left.mode)
+        has_content_to_place = stat.S_ISREG(lost.copy.mode) and lost.is_kept and not is_deleted_by_undo
         path = self._later_names.of(lost) if self._later_names and has_content_to_place else ""
         return lost._replace(path=path) if path else lost
 
