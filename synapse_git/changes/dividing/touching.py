@@ -16,7 +16,7 @@ from synapse_git.languages.source import Anchor, Source
 
 _COMMENTS = (b"#", b"//", b"/*", b"*")
 _REWRITE = "one change rewrites the other"
-_TOUCH = "the changes touch, and are not each a whole statement or entry"
+_TOUCH = "both changes are in the same statement or block"
 
 
 def ties(cut: Cut) -> Iterator[tuple[range, Tie]]:

@@ -18,7 +18,7 @@ from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Copy, Entry, FileState, Place
 from synapse_git.repo import refs
 
-ONE_PIECE = "Git converts it with a filter, so it cannot be divided. Undo the writers who changed it later first"
+ONE_PIECE = "Git converts it with a filter, so it cannot be divided. First undo its later writers, in this file only"
 
 
 class Step(NamedTuple):

@@ -74,6 +74,10 @@ def _refusal(request: Request) -> Rejected:
         f"those lines are {whose}. An agent may adopt only what an earlier session has left, what is uncertain, "
         "and what is only probably an idle agent's"
     )
+    if request.writer.endswith(f" or {YOU}"):
+        detail = "those lines may be the user's edits"
     receiver = request.actor.partition(agent_names.SUBAGENT)[0]
     typed = f"synapse-git adopt {texts.shell_operand(request.writer)} --to {texts.shell(receiver)}"
+    if request.pathspecs:
+        typed += " -- " + " ".join(texts.shell(f":/{path}") for path in request.pathspecs)
     return Rejected("NOT_OWNER", detail, f"If they are yours, ask the user to run: {typed}")
