@@ -19,6 +19,7 @@ class UndoneFile(NamedTuple):
     """The file at ``source`` becomes ``target`` at ``destination``. A path is '' where the file does not exist.
 
     ``lines``: its replayed line owners, if it is text. ``span``: when it was ``target``, if it ever was.
+    ``heir``: whose the lines are that come back, if only one writer had changes in the file.
     """
 
     source: str
@@ -26,6 +27,7 @@ class UndoneFile(NamedTuple):
     target: Blob
     lines: list[Line] | None
     span: Span | None
+    heir: Writer | None
 
 
 def add_steps(
@@ -46,7 +48,7 @@ def add_steps(
         old, new = leaving.get(path), arriving.get(path)
         step = Step(path, work.store.file(work.worktree, path), MISSING, raw=True, heir=heir)
         if new:
-            step = step._replace(target=new.target)
+            step = step._replace(target=new.target, heir=new.heir or heir)
         if old and old.destination not in ("", path):
             step = step._replace(moves_to=old.destination)
         file = arriving.get(path) or leaving[path]

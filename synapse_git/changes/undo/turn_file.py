@@ -18,10 +18,10 @@ from synapse_git.changes.undo.request import Left
 from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Span, present_version
 from synapse_git.changes.undo.turn_choice import UNDO, ChosenTurns
 from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.changes.work.checkout_work import Blob, Work, names_of
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo import refs
 
@@ -217,7 +217,13 @@ class TurnFile:
     def _becomes(self, target: Blob, lines: list[Line] | None, span: Span | None = None) -> UndoneFile:
         source = self.path if self._now.mode else ""
         destination = self._earlier_path() if target.mode else ""
-        return UndoneFile(source, destination, target, lines, span)
+        return UndoneFile(source, destination, target, lines, span, self._earlier_owner())
+
+    def _earlier_owner(self) -> Writer | None:
+        """The one who had changes in the file before the turns. None for nobody, or for several."""
+        first = self._own_changes(self._changes)[0].stored
+        owners = first.entry.owners if first else NOBODY
+        return min(owners) if len(names_of(owners)) == 1 else None
 
     def _cut(self, first: Blob, target: Blob, now: Blob, selection: separation.Selection, *, is_earlier: bool) -> Cut:
         paths = Paths(

@@ -15,13 +15,13 @@ def put(line, mark, path="long"):
 class Clone:
     """On the branch feat, behind main. The person has the line MINE in `long`, and an untracked file."""
 
-    def __init__(self, box, upstream="", line_end=""):
+    def __init__(self, box, upstream="", line_end="", **agent_options):
         self.box, self.root = box, box.cwd
         self.sh(f"seq -f 'line %g{line_end}' 90 >long; git add .; git commit -qm long")
         self.sh(f"git switch -qc feat; {put(30, 'FEATURE')}; git commit -qam feat; git switch -q main")
         self.sh(f"{put(3, 'UPSTREAM')}; {upstream or 'true'}; git commit -qam upstream; git switch -q feat")
         self.sh(f"{put(15, 'MINE')}; echo NOTES >notes")
-        self.agent = SimulatedAgent.started(box)
+        self.agent = SimulatedAgent.started(box, **agent_options)
 
     def sh(self, script):
         return self.box.done("sh", "-ec", script)

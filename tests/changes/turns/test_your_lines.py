@@ -103,3 +103,23 @@ def test_an_agent_hears_nothing_of_its_own_rewrite_or_of_a_reset_within_the_turn
     clone.turn(put(50, "AGENT1"), "git checkout -- long", put(60, "AGENT2"))
     clone.turn("sed -i.bak 's/AGENT2/line 60/' long; rm long.bak")
     assert "recover" not in clone.agent.heard()
+
+
+def test_your_discarded_line_is_yours_after_an_undo_that_was_reversed_and_repeated(box, repo):
+    box.write(".gitattributes", "long filter=trim\n")
+    box.done("git", "config", "filter.trim.clean", "sed 's/ *$//'")
+    clone = Clone(box)
+    clone.turn("git stash -q && git stash drop -q")
+    box.done(*printed_recover(box.done("synapse-git", "undo", "--last")).split())
+    box.done("synapse-git", "undo", "--last")
+    assert clone.shown("you") == ["+MINE", "+NOTES"]
+
+
+def test_the_advice_for_many_lost_files_does_not_bring_back_a_later_removal(box, repo):
+    clone = Clone(box)
+    clone.sh("mkdir many; for n in $(seq 12); do echo note $n >many/$n.md; done; echo scrap >many/scrap")
+    clone.agent.run_script("rm many/*.md")
+    (repo / "many/scrap").unlink()
+    box.done("synapse-git", "diff")
+    clone.sh(printed_recover(box.synapse("status").out))
+    assert {file.name for file in (repo / "many").iterdir()} == {f"{number}.md" for number in range(1, 13)}

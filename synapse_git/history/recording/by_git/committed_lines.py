@@ -13,11 +13,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby, takewhile
 
 import msgspec
+from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line, Undone
-from synapse_git.history.lines.writers import Writers
+from synapse_git.history.lines.writers import PERSON, Writers
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.store import Store
 
@@ -66,7 +67,8 @@ def record(store: Store, path: str, base: str, before: Owned, after: Owned | Non
     hunks = _hunks(before.lines or (), (after and after.lines) or ())
     whole = before.whole - after.whole if after else before.whole
     # A rebase passes each commit through the files. Its lines stay with those who first committed them.
-    committed = Committed(time.time(), base, tuple(hunk for hunk in hunks if _typists(hunk.owners)), _typists(whole))
+    typed = (replace(hunk, owners=_typists(hunk.owners)) for hunk in hunks)
+    committed = Committed(time.time(), base, tuple(hunk for hunk in typed if hunk.owners), _typists(whole))
     if committed.owners:
         store.put_fact(_KIND, _key(path), msgspec.msgpack.encode([committed, *_within_limits(earlier)]))
 
@@ -79,7 +81,8 @@ def since(store: Store, path: str, base: str) -> list[Committed]:
 
 
 def _typists(writers: Writers) -> Writers:
-    return frozenset(writer for writer in writers if writer.how != "git")
+    """Lines of a call that may not have run count as the person's, since this record is never corrected."""
+    return frozenset(PERSON if writer.seen else writer for writer in writers if writer.how != "git")
 
 
 def _hunks(before: Sequence[Line], after: Sequence[Line]) -> Iterator[_Hunk]:
