@@ -31,6 +31,8 @@ class Reader(NamedTuple):
         """A writer's or a claim holder's."""
         if self.is_person(name):
             return "the user" if self.is_agent else "you"
+        if self.is_agent and name.endswith(" or you"):
+            name = f"{name.removesuffix('you')}the user"
         return texts.said(name)
 
     def whose(self, name: str) -> str:

@@ -101,7 +101,7 @@ def _of_turns(store: Store, root: str, writer: str, chosen: Sequence[Turn]) -> t
     left_out = {
         "Ignored files are not shown": [path for part in parts for path in part.ignored],
         "No copy was kept": [path for part in parts for path in part.not_kept],
-        "Changed by this agent or another": [path for part in parts for path in part.uncertain],
+        "Changed by this agent or somebody else": [path for part in parts for path in part.uncertain],
     }
     notes = [f"{why}: {texts.few([*map(repo_paths.show, paths)])}." for why, paths in left_out.items() if paths]
     if not all(summary.is_complete for summary in summaries):

@@ -40,7 +40,7 @@ def generated(box):
 
 
 def test_a_generators_files_are_undone_and_listed_apart(generated):
-    sure, guessed = generated.synapse("undo", "ana").split("by a guess")
+    sure, guessed = generated.synapse("undo", "ana").split("while its commands ran")
     assert "sure.txt" in sure and "generated.txt" not in sure and "generated.txt: deleted" in guessed
     assert generated.status() == []
 

@@ -34,6 +34,7 @@ class UndoBody(Body, frozen=True, kw_only=True):
     since: int = 0
     dry_run: bool = False
     only_sure: bool = False
+    with_doubtful: bool = False
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
@@ -47,11 +48,22 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         raise Rejected("INVALID_REQUEST", "root must be an absolute path, and writer a name")
     if body.agent and not is_called(body.writer, body.agent):
         raise Rejected("NOT_OWNER", "an agent may undo only its own changes")
+    if body.agent and body.with_doubtful:
+        raise Rejected("NOT_OWNER", "a doubtful change may be the user's edit, so only the user may undo it")
     if min(body.turn, body.since) < 0 or sum(map(bool, (body.last, body.turn, body.since))) > 1:
         raise Rejected("INVALID_REQUEST", "give at most one of last, turn and since. Turns are numbered from 1")
     paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
     asked = undo_request.Request(
-        body.writer, body.agent, paths, body.last, body.force, body.turn, body.since, body.dry_run, body.only_sure
+        body.writer,
+        body.agent,
+        paths,
+        body.last,
+        body.force,
+        body.turn,
+        body.since,
+        body.dry_run,
+        body.only_sure,
+        with_doubtful=body.with_doubtful,
     )
     try:
         outcome = await in_own_thread(host.undoing.undo, root, asked)

@@ -56,13 +56,15 @@ def _first_entries(work: Work, chosen: ChosenTurns, request: Request, proposal: 
             continue
         if chosen.includes(stored):
             firsts.setdefault(path, stored.id)
-            if writer.is_guess:
+            if writer.is_probable:
                 proposal.guessed.add(path)
         elif writer.how == "git" or stored.entry.undone or not writer.may_be(chosen.agent):
             continue
+        elif writer.is_doubtful and not request.with_doubtful:
+            continue  # `doubts` lists it
         elif others := [name for name in writer.agents if not is_called(name, chosen.agent)]:
             left[path] = Left(path, "shared", others)
-        elif request.doubts(writer):
+        elif request.is_unconfirmed(writer):
             left[path] = Left(path, "unconfirmed")
     proposal.left += [place for path, place in left.items() if matches(path, request.pathspecs)]
     return firsts

@@ -10,7 +10,7 @@ from synapse_git.changes.undo import added_layout
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Step
 from synapse_git.changes.work import separation
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, is_called, names_of
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, is_called, names_of
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, Writers
@@ -20,7 +20,7 @@ from synapse_git.repo.git_objects import GITLINK
 
 def stripper(request: Request, *, inherited: bool) -> Strip:
     """Takes the request's writer out of a set of owners. ``inherited``: also from the lines that it has adopted."""
-    name, chosen = request.writer, by(request.writer)
+    name, chosen = request.writer, request.selects
 
     def strip(owners: Writers) -> Writers:
         kept = set()
@@ -28,7 +28,9 @@ def stripper(request: Request, *, inherited: bool) -> Strip:
             is_off_limits = (owner.inherited and not inherited) or (owner.adopted_from and request.actor)
             if not chosen(owner) or (is_off_limits and not request.is_move) or request.spares(owner):
                 kept.add(owner)
-            elif owner.how != "git" and (others := tuple(one for one in owner.agents if not is_called(one, name))):
+            elif owner.how == "git" or owner.is_doubtful:
+                continue
+            elif others := tuple(one for one in owner.agents if not is_called(one, name)):
                 kept.add(replace(owner, agents=others))
         return frozenset(kept)
 
@@ -37,20 +39,20 @@ def stripper(request: Request, *, inherited: bool) -> Strip:
 
 def propose(work: Work, request: Request, strip: Strip) -> Proposal:
     """Raises: CheckoutError."""
-    proposal, chosen = Proposal(), by(request.writer)
+    proposal, chosen = Proposal(), request.selects
     own = [file for file in work.files(request.pathspecs) if any(map(chosen, file.owned.writers))]
     renamed = {file.origin.file.path: file for file in own if file.origin}
     for file in own:
         if file.path in renamed:
             continue
         rest = strip(file.owned.writers)
-        if any(map(request.doubts, filter(chosen, rest))):
+        if any(map(request.is_unconfirmed, filter(chosen, rest))):
             proposal.left.append(Left(file.path, "unconfirmed"))
         elif any(owner.inherited for owner in filter(chosen, rest)):
             proposal.left.append(Left(file.path, "inherited"))
         if rest == file.owned.writers:
             continue
-        if any(owner.is_guess for owner in file.owned.writers - rest):
+        if any(owner.is_probable for owner in file.owned.writers - rest):
             proposal.guessed.add(file.path)
         if file.origin and renamed[file.origin.file.path] is not file:  # a second copy of it
             proposal.obstacles.append(Left(file.path, "built_on", names_of(rest)))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import Proposal
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.history.lines import line_matching
@@ -15,7 +15,7 @@ from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line
 
 
-def check(work: Work, agent: str, proposal: Proposal) -> None:
+def check(work: Work, request: Request, proposal: Proposal) -> None:
     """Add an obstacle for each file that would lose such a line. One that goes back to another file is not lost."""
     remaining = Counter[bytes]()
     for step in proposal.steps.values():
@@ -29,13 +29,14 @@ def check(work: Work, agent: str, proposal: Proposal) -> None:
         for number, line in enumerate(present, 1):
             if line.text in proposal.layout.get(path, ()):
                 continue
-            if _is_others(line, agent) and not remaining[fingerprint(line.text)]:
+            if _is_others(line, request) and not remaining[fingerprint(line.text)]:
                 proposal.obstacles.append(Left(path, "shared", names_of(line.added_by), number))
                 break
 
 
-def _is_others(line: Line, agent: str) -> bool:
+def _is_others(line: Line, request: Request) -> bool:
     """A line that the agent has touched up goes back to another text, and so is not looked for."""
     if not line.added_by or line.touch_up or not is_significant(line.text):
         return False
-    return not any(owner.may_be(agent) or owner.how == "git" for owner in line.added_by)
+    owners = (owner for owner in line.added_by if request.with_doubtful or not owner.is_doubtful)
+    return not any(owner.may_be(request.writer) or owner.how == "git" for owner in owners)

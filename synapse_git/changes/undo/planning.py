@@ -16,6 +16,7 @@ from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.undo import (
     by_turn,
     by_writer,
+    doubts,
     hidden_content,
     ignored_files,
     others_lines,
@@ -79,6 +80,7 @@ def plan(work: Work, request: Request) -> Plan:
     else:
         strip = by_writer.stripper(request, inherited=inherited)
         proposal, trails = _propose_writer(work, request, strip)
+    proposal.left += doubts.left(work, request, turns)
     _check_filters(work, proposal, force=request.force)
     _check_databases(work, proposal)
     plan_checks.refuse_blocked_paths(work, proposal)
@@ -105,7 +107,7 @@ def _propose_turns(
     proposal = by_turn.propose(work, turns, request, inherited=inherited)
     trails = undo_trails.asked_for(undo_trails.of_turns(work, turns), request.pathspecs, proposal)
     if not request.force:
-        others_lines.check(work, request.writer, proposal)
+        others_lines.check(work, request, proposal)
         plan_checks.refuse_deleting_earlier_files(trails, proposal)
     return proposal, trails
 

@@ -7,6 +7,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from synapse_git.changes.work.checkout_work import by, is_called
 from synapse_git.history.lines.writers import PERSON, Writer
 
 Result = Literal["deleted", "clean", "modified", "restored"]
@@ -23,6 +24,7 @@ Why = Literal[
     "unverified",
     "committed",
     "written_again",
+    "doubtful",
     "name_taken",
     "existed_before",
     "conflict_markers",
@@ -36,6 +38,7 @@ class Request(NamedTuple):
     ``force``: also where others have built on them, or no copy is kept. ``dry_run``: change nothing.
     ``only_sure``: leave the changes that are only probably the writer's. ``ignores_names``: `DOUBTS` tie nothing.
     ``is_move``: the changes live on in another worktree, so an agent also takes out what it has adopted.
+    ``with_doubtful``: also take the changes that are the agent's or the person's.
     """
 
     writer: str
@@ -49,18 +52,27 @@ class Request(NamedTuple):
     only_sure: bool = False
     ignores_names: bool = False
     is_move: bool = False
+    with_doubtful: bool = False
 
     @property
     def acting(self) -> Writer:
         return Writer((self.actor,)) if self.actor else PERSON
 
-    def doubts(self, writer: Writer) -> bool:
+    def selects(self, writer: Writer) -> bool:
+        """Are the changes of ``writer`` among those that are asked for?"""
+        return by(self.writer)(writer) or (self.with_doubtful and self.may_mean(writer))
+
+    def may_mean(self, writer: Writer) -> bool:
+        """Is ``writer`` doubtful, and the one that is undone among its candidates?"""
+        return writer.is_doubtful and any(is_called(name, self.writer) for name in writer.candidates)
+
+    def is_unconfirmed(self, writer: Writer) -> bool:
         """Does a change by ``writer`` rest on a call that may not have run? An agent that asks is running."""
         return bool(writer.seen) and not self.force and not self.actor
 
     def spares(self, writer: Writer) -> bool:
         """Does a change stay although ``writer`` is the one that is undone?"""
-        return self.doubts(writer) or (self.only_sure and writer.is_guess)
+        return self.is_unconfirmed(writer) or (self.only_sure and writer.is_probable)
 
 
 class Done(msgspec.Struct, frozen=True):

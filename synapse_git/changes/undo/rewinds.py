@@ -16,7 +16,7 @@ from typing import NamedTuple
 from synapse_git.changes.undo import steps
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Span, Step
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, matches, names_of
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, matches, names_of
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
@@ -119,7 +119,7 @@ def _written_since_last_commit(work: Work, request: Request) -> set[str]:
     paths = set()
     for stored in work.store.entries_naming(request.writer, since, math.inf):
         entry, path = stored.entry, stored.path
-        is_beside_others = not all(map(by(request.writer), entry.owners))
+        is_beside_others = not all(map(request.selects, entry.owners))
         is_here = stored.worktree == work.worktree and not entry.ignored and matches(path, request.pathspecs)
         if is_here and (is_beside_others or entry.is_from_head) and not work.is_hidden(path):
             paths.add(path)

@@ -74,7 +74,10 @@ class ChosenTurns:
         return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)
 
     def _is_by_agent(self, stored: Stored) -> bool:
-        is_own = turn_review.is_by(self.agent, stored.entry) or stored.id in self._repairs
+        entry = stored.entry
+        if self._request.with_doubtful and entry.writer.is_doubtful:
+            entry = replace(entry, writer=replace(entry.writer, doubt=""))
+        is_own = turn_review.is_by(self.agent, entry) or stored.id in self._repairs
         if not is_own or self._request.spares(stored.entry.writer):
             return False
         return self._adopted.new_writer(stored) is None

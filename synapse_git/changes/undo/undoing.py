@@ -20,7 +20,7 @@ from synapse_git.changes.undo.request import Done, Left, Outcome, Preview, Reque
 from synapse_git.changes.undo.steps import Step
 from synapse_git.changes.undo.unstaging import Unstaging
 from synapse_git.changes.work import patches, worktree_files
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, names_of
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, names_of
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
@@ -54,7 +54,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
     ``cause_of``: for other writers' changes. Raises: CheckoutError, UsageError.
     """
     work = Work.of(recorder)
-    work.take_uncertain([request.writer], request.pathspecs)
+    work.take_uncertain([request.writer], request.pathspecs, with_doubtful=False)
     with index.locked(work.tree, _LOCK_PATIENCE_S):
         _copy_large_files(recorder, work, request, cause_of)
         _repair_copies(work, request)
@@ -127,7 +127,7 @@ def _preview(work: Work, writes: Sequence[_Write], plan: Plan) -> Preview:
 
 def _copy_large_files(recorder: Recorder, work: Work, request: Request, cause_of: CauseOf) -> None:
     """The history copies a large file only when a call names it."""
-    files = (file for file in work.files(request.pathspecs) if any(map(by(request.writer), file.owners)))
+    files = (file for file in work.files(request.pathspecs) if any(map(request.selects, file.owners)))
     for paths in index.batches([file.path for file in files if file.state.pending]):
         recorder.record(paths, cause_of, paths)
 
@@ -185,7 +185,7 @@ def _before_writer(work: Work, path: str, request: Request, since: float) -> Cop
     copy = None
     for stored in work.store.entries_of(work.worktree, path):
         entry = stored.entry
-        if entry.at < since or entry.undone or not by(request.writer)(entry.writer):
+        if entry.at < since or entry.undone or not request.selects(entry.writer):
             break
         copy = entry.before
     return copy if copy and copy.mode else None

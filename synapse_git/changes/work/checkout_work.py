@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import stat
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -23,7 +24,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree, git
 from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership, Run
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
-from synapse_git.repo import git
+from synapse_git.repo import git, refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 if TYPE_CHECKING:
@@ -258,6 +259,7 @@ class Work:
         self.worktree = worktree
         self.tree = tree
         self._takers: dict[str, Sequence[str]] = {}
+        self._takes_doubtful = True
 
     @classmethod
     def of(cls, recorder: Recorder) -> Work:
@@ -276,9 +278,10 @@ class Work:
         """The line owners of all text files, by path."""
         return {file.path: file.owned.lines for file in self.files() if file.owned.lines}
 
-    def take_uncertain(self, names: Sequence[str], paths: Iterable[str]) -> None:
+    def take_uncertain(self, names: Sequence[str], paths: Iterable[str], *, with_doubtful: bool = True) -> None:
         """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
         self._takers |= dict.fromkeys(paths, names)
+        self._takes_doubtful = with_doubtful
 
     def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
         """The paths with changes that `by` leaves out although they may be theirs, by uncertain writer."""
@@ -368,9 +371,14 @@ class Work:
         ]
 
     def _relabelled(self, path: str, state: FileState) -> FileState:
-        if names := self._takers.get(path):
-            return replace(state, ownership=state.ownership.relabelled(lambda writer: _taken(writer, names)))
-        return state
+        names = self._takers.get(path) or self._takers.get(glob.escape(path))
+        if not names:
+            return state
+
+        def taken(writer: Writer) -> Writer:
+            return _taken(writer, names) if self._takes_doubtful or not writer.is_doubtful else writer
+
+        return replace(state, ownership=state.ownership.relabelled(taken))
 
     def _deleted(self) -> list[Origin]:
         states = self.store.files(self.worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
@@ -381,6 +389,9 @@ class Work:
         """Is it a sandbox's placeholder, or a repository such as a worktree inside this one?"""
         if state.base:
             return False
+        # Git does not see a file in a submodule that is not checked out. Committing it would delete the submodule.
+        if path.startswith(self._submodule_prefixes):
+            return True
         return state.copy.is_mount_point or (state.copy.mode == GITLINK and path not in self.tree.submodules())
 
     def _mode(self, state: FileState) -> int:
@@ -391,6 +402,15 @@ class Work:
         if stat.S_ISLNK(earlier):
             return mode if self._supports["symlinks"] else earlier
         return mode if self._supports["filemode"] or not stat.S_ISREG(earlier) else earlier
+
+    @cached_property
+    def _submodule_prefixes(self) -> tuple[str, ...]:
+        prefixes = []
+        for path in self.tree.declared_submodules():
+            entry = self.tree.objects.entry(refs.head(self.tree.git_dir), path)
+            if entry and entry.mode == GITLINK:
+                prefixes.append(f"{path}/")
+        return tuple(prefixes)
 
     @cached_property
     def _supports(self) -> dict[str, bool]:

@@ -105,7 +105,9 @@ def check_paths(work: Work, specs: Sequence[str]) -> None:
 
 def called(context: Context, name: str) -> str:
     """A writer's name in a sentence. To an agent, "you" would mean itself."""
-    return "the user" if name == YOU and acting_agent(context) else texts.said(name)
+    if name.rpartition(" or ")[2] == YOU and acting_agent(context):
+        name = f"{name.removesuffix(YOU)}the user"
+    return texts.said(name)
 
 
 def acting_agent(context: Context) -> str:
@@ -171,10 +173,7 @@ def for_files(context: Context, work: Work, words: Sequence[str], paths: Iterabl
 
 
 def exact_pathspecs(work: Work, paths: Iterable[str]) -> list[str]:
-    """Escape each name that, read as a wildcard, would match another changed file.
-
-    The others stay as they are, since only a literal name takes a file's uncertain lines.
-    """
+    """Escape each name that, read as a wildcard, would match another changed file."""
     specs = []
     for path in paths:
         escaped = glob.escape(path)
@@ -225,15 +224,25 @@ def mention_submodules(work: Work, writers: Sequence[str], specs: Sequence[str],
 
 
 def mention_uncertain(
-    context: Context, work: Work, writers: Sequence[str], specs: Sequence[str], typed: CommandLine | None = None
+    context: Context,
+    work: Work,
+    writers: Sequence[str],
+    specs: Sequence[str],
+    typed: CommandLine | None = None,
+    *,
+    with_doubtful: bool = True,
 ) -> None:
     """Say which lines were left out although they may be theirs. ``typed``: a command that can take them."""
     for name, paths in work.uncertain(writers, specs).items():
+        is_doubtful = name.endswith(f" or {YOU}")
+        if is_doubtful and not with_doubtful:
+            continue
         way = f"To see them: {for_files(context, work, ['diff', name], paths)}"
         if typed:
             way += f"    To take them, name the files: {for_files(context, work, typed.words, paths)}"
-        way += f"    To correct their writer: {for_files(context, work, ['adopt', name], paths)}"
-        output.message(f"Left out: changes in {output.listed(paths)} that {texts.said(name)} made. {way}")
+        if not (is_doubtful and acting_agent(context)):
+            way += f"    To correct their writer: {for_files(context, work, ['adopt', name], paths)}"
+        output.message(f"Left out: changes in {output.listed(paths)} that {called(context, name)} made. {way}")
 
 
 def mention_worktrees(context: Context, work: Work, writers: Sequence[str], typed: CommandLine) -> None:

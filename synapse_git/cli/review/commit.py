@@ -121,7 +121,8 @@ def commit(
         if not outcome.commit:
             raise _failure(outcome)
         _report(context, work, names, plan, outcome)
-        work_access.mention_uncertain(context, work, names, pathspecs, call.without_message().line)
+        by_name = None if turns else call.without_message().line  # an uncertain line is in no turn
+        work_access.mention_uncertain(context, work, names, pathspecs, by_name)
         work_access.mention_submodules(work, names, pathspecs, call.line)
 
 

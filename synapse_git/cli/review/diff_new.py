@@ -55,7 +55,7 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
         ]
         pager.show(b"\n".join(sections), work.tree.root, context.env)
     for found, summary in shown:
-        diff_turn.mention_left_out(found.turn.agent, summary)
+        diff_turn.mention_left_out(context, found.turn.agent, summary)
     work_access.mention_unreadable(wanted.unreadable)
     if not shown:
         whose = f" by {texts.said(agent)}" if agent else ""

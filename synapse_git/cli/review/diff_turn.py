@@ -14,6 +14,7 @@ from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.history.lines.writers import YOU, explain_doubt
 from synapse_git.history.storage import turns
 from synapse_git.repo import guard_settings
 
@@ -40,7 +41,7 @@ def show_turn(
             return
         options = pager.patch_options(work.tree.root, context.env, stat=stat)
         pager.show(text(work, review, summary, options), work.tree.root, context.env)
-    _explain(work, agent, summary, in_paths=bool(paths))
+    _explain(context, work, agent, summary, in_paths=bool(paths))
     work_access.mention_unreadable(wanted.unreadable)
 
 
@@ -64,7 +65,7 @@ def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence
     )
 
 
-def _explain(work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) -> None:
+def _explain(context: Context, work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) -> None:
     name = turn_access.called(agent, summary.turn.number)
     if not summary.parts:
         output.message(f"No changes{' in those paths' * in_paths} in {name}.")
@@ -73,18 +74,22 @@ def _explain(work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) ->
             output.message(f"The previous turn with changes: {turn_access.typed('diff', agent, earlier.number)}")
     elif len(summary.parts) == 1 and summary.parts[0].root != work.tree.root:
         output.message(f"These changes were made in {work_access.typed_path(summary.parts[0].root)}.")
-    mention_left_out(agent, summary)
+    mention_left_out(context, agent, summary)
 
 
-def mention_left_out(agent: str, summary: TurnSummary) -> None:
+def mention_left_out(context: Context, agent: str, summary: TurnSummary) -> None:
     for part in summary.parts:
         for paths, why in (
             (part.not_kept, "the history has no copy, or it is too large"),
             (part.ignored, "Git ignores it"),
-            (part.uncertain, "another agent may have made the change"),
+            (sorted(set(part.uncertain) - set(part.doubts)), "another agent may have made the change"),
         ):
             if paths:
                 output.message(f"Not shown, since {why}: {output.listed(paths)}")
+        for doubt in sorted(set(part.doubts.values())):
+            paths = sorted(path for path in part.doubts if part.doubts[path] == doubt)
+            why = explain_doubt(doubt, work_access.called(context, YOU))
+            output.message(f"Not shown, since {why}: {output.listed(paths)}")
         if repeated := sorted(path for path, count in part.patch_counts.items() if count > 1):
             why = "Git or another writer changed the files in between"
             output.message(f"Shown in several patches, since {why}: {output.listed(repeated)}")

@@ -31,7 +31,7 @@ _PATIENCE_S = 600.0
 _CLEAN_UP_PATIENCE_S = 10.0
 _SHOWN_GUESSES = 20
 # These stay by design, and are no failure beside what was undone.
-_EXPECTED = ("shared", "committed", "unconfirmed")
+_EXPECTED = ("shared", "doubtful", "committed", "unconfirmed")
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -42,6 +42,7 @@ _EXPECTED = ("shared", "committed", "unconfirmed")
 @click.option("--since", metavar="N", type=turn_access.NUMBER, help="What it changed in turn N and all later ones.")
 @click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
 @click.option("--force", is_flag=True, help="Undo even if others built on the lines, or no backup is possible.")
+@click.option("--with-doubtful", is_flag=True, help="Also undo changes that may be the agent's or your own.")
 def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options: Any) -> int:
     """Discard one writer's uncommitted changes, and keep the rest.
 
@@ -63,6 +64,8 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
     typed = CommandLine(["undo", writer, *_option_words(given)], paths, context.directory_option)
     own = typed._replace(words=["undo", work_access.acting_agent(context), *_option_words(given)])
     work_access.check_own(context, writer, own)
+    if options["with_doubtful"] and work_access.acting_agent(context):
+        raise output.refused("NOT_OWNER", "a doubtful change may be the user's edit", f"Ask the user to run: {typed}")
     with work_access.open_work(context) as work:
         if not work.store.writable:  # the hub writes no files for a sandbox
             raise CheckoutError(f"undo cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
@@ -77,8 +80,8 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
             "agent": work_access.acting_agent(context),
             "paths": repo_paths.paths_to_wire(target.pathspecs),
         }
-        if _may_ask(context, options) and not _confirm_guesses(context, work, writer, body | given):
-            body["only_sure"] = True
+        if _may_ask(context, options):
+            body |= _confirmed(context, work, writer, body | given)
         answer = _ask_hub(context, work, body | given)
         if context.json:
             # A hub of an earlier release sends none of these.
@@ -93,12 +96,13 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
             command = work_access.for_worktree(context, work, typed, root)
             output.message(f"It has also changed files in another checkout: {command}")
         if not any(choice.values()):
-            work_access.mention_uncertain(context, work, [writer], target.pathspecs, typed)
+            work_access.mention_uncertain(context, work, [writer], target.pathspecs, typed, with_doubtful=False)
             work_access.mention_submodules(work, [writer], target.pathspecs, typed)
             work_access.mention_worktrees(context, work, [writer], typed)
-    if options["last"] and not answer["undone"]:
+    has_doubts = any(place["why"] == "doubtful" for place in answer["left"])
+    if options["last"] and not (answer["undone"] or has_doubts):
         return EXIT_REFUSED
-    tolerated = _EXPECTED if answer["undone"] else ("shared",)
+    tolerated = _EXPECTED if answer["undone"] else ("shared", "doubtful")
     return EXIT_REFUSED if any(place["why"] not in tolerated for place in answer["left"]) else 0
 
 
@@ -175,17 +179,20 @@ def _may_ask(context: Context, options: Mapping[str, Any]) -> bool:
     return confirmation.is_interactive()
 
 
-def _confirm_guesses(context: Context, work: Work, writer: str, body: Mapping[str, object]) -> bool:
-    """May the changes be undone that are only probably the writer's? True if there are none."""
+def _confirmed(context: Context, work: Work, writer: str, body: Mapping[str, object]) -> dict[str, object]:
+    """Ask about the changes that are not the writer's for certain. Returns what to add to the request."""
     preview = _ask_hub(context, work, {**body, "dry_run": True})
-    guessed = [repo_paths.from_wire(file["path"]) for file in preview["undone"] if file.get("guessed")]
-    if not guessed:
-        return True
-    output.message(
-        f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(writer)} ran. "
-        "You may have made these changes yourself."
-    )
-    return confirmation.confirm("Undo these changes too?")
+    answers: dict[str, object] = {}
+    if guessed := [repo_paths.from_wire(file["path"]) for file in preview["undone"] if file.get("guessed")]:
+        output.message(
+            f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(writer)} ran. "
+            "That probably wrote them, unless you saved them meanwhile."
+        )
+        answers["only_sure"] = not confirmation.confirm("Undo these changes too?")
+    if doubtful := [place for place in preview["left"] if place["why"] == "doubtful"]:
+        output.message("\n".join(undo_report.left_rows(context, work, writer, doubtful)))
+        answers["with_doubtful"] = confirmation.confirm("Undo these changes too?")
+    return answers
 
 
 def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[str, Any]:

@@ -29,6 +29,18 @@ class UndoAdvice(NamedTuple):
         """The caller's command for another turn."""
         return self.typed._replace(words=self._undo_words(self.writer, "--turn", str(number)))
 
+    def for_doubtful(self, places: Sequence[Row], turns: Sequence[int]) -> list[str]:
+        """How to see and take the doubtful changes that were left. The turn has its number: ``--last`` moves on."""
+        paths = self._files(places)
+        options = ["--with-doubtful"]
+        if turns:
+            options = ["--turn" if len(turns) == 1 else "--since", str(turns[0]), *options]
+        command = self._undo_in(paths, self.writer, *options)
+        if work_access.acting_agent(self.context):
+            return [f"Leave those as they are. The user can undo them too: {command}"]
+        diff = work_access.for_files(self.context, self.work, ["diff", places[0]["writers"][0]], paths)
+        return [f"To see them: {diff}", f"To undo them too: {command}"]
+
     def ways_out(self, left: Sequence[Row], turns: Sequence[int]) -> list[str]:
         """What to do about a refusal. The way that loses nothing comes first."""
         tied = [place for place in left if place["why"] == "built_on"]
@@ -68,6 +80,8 @@ class UndoAdvice(NamedTuple):
             commands.append(self._undo_in(paths, name))
             if name == YOU:
                 losses.append(f"all your own edits in {output.listed(paths)}")
+            elif name.endswith(f" or {YOU}"):
+                losses.append(f"the changes in {output.listed(paths)} that may be your own")
             else:
                 losses.append(f"all of {texts.said(name)}'s changes in {output.listed(paths)}")
         return f"Or discard {' and '.join(losses)}, and then try again: {' && '.join(commands)}"

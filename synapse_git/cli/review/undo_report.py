@@ -36,7 +36,9 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
         report.append(f"Cannot undo {what}. Nothing was changed:")
     elif left:
         report.append("Would leave:" if is_dry else "Not undone:")
-    report += _limited([f"  {_place(place)}: {_why(context, work, writer, place)}" for place in left])
+    report += left_rows(context, work, writer, left)
+    if doubtful := [place for place in left if place["why"] == "doubtful"]:
+        report += advice.for_doubtful(doubtful, turns or ())
     if answer.get("refused"):
         report += advice.ways_out(left, turns or ())
     if any(place["why"] == "committed" for place in left):
@@ -55,6 +57,11 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
     return report
 
 
+def left_rows(context: Context, work: Work, writer: str, left: Sequence[Row]) -> list[str]:
+    """Each place with the reason why it stays."""
+    return _limited([f"  {_place(place)}: {_why(context, work, writer, place)}" for place in left])
+
+
 def _unchecked_note(paths: Sequence[repo_paths.WirePath]) -> list[str]:
     if not paths:
         return []
@@ -69,7 +76,7 @@ def _undone(context: Context, writer: str, done: Sequence[Row], heading: str) ->
     report = []
     for files, title in (
         (sure, ":"),
-        (guessed, ", attributed by a guess. These files changed while one of its commands ran:"),
+        (guessed, ", in the files that changed while its commands ran:"),
     ):
         if files:
             report.append(heading + title)
@@ -87,6 +94,8 @@ def _nothing(context: Context, writer: str, what: str, answer: Mapping[str, Any]
 
 
 def _result(context: Context, writer: str, file: Row) -> str:
+    if file.get("conflict_markers"):
+        return "undone; its conflict markers are back"
     if file["result"] != "modified":
         return _RESULTS[file["result"]]
     names = file.get("writers") or ()

@@ -117,7 +117,7 @@ class Changed(NamedTuple):
     @property
     def is_source(self) -> bool:
         """Is it tracked or was it typed before, and no file that builds and installs write?"""
-        was_typed = any(owner.is_doubtful or not owner.is_guess for owner in self.owners)
+        was_typed = not all(owner.is_probable for owner in self.owners)
         if self.ignored or not (self.tracked or was_typed):
             return False
         return not manifests.is_written_by_installers(os.path.relpath(self.path, self.worktree.root or "/"))

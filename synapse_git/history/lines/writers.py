@@ -61,6 +61,11 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
         return self.how in ("probably", "background")
 
     @property
+    def is_probable(self) -> bool:
+        """Is it a guess that counts as the agent's change?"""
+        return self.is_guess and not self.is_doubtful
+
+    @property
     def is_uncertain(self) -> bool:
         """Was it one of several sessions, or is it doubtful?"""
         return self.is_doubtful or (len(self.agents) > 1 and len(sessions_of(self.agents)) > 1)
@@ -97,6 +102,14 @@ NOBODY: Writers = frozenset()
 def names(writers: Iterable[Writer]) -> list[str]:
     """Each agent among ``writers`` once, sorted, with '' for the person."""
     return sorted({agent for writer in writers for agent in writer.agents or ("",)})
+
+
+def explain_doubt(doubt: str, person: str = YOU) -> str:
+    """A clause about a file with this `Writer.doubt`. ``person``: what the reader calls the person."""
+    whose = "your" if person == YOU else f"{person}'s"
+    if doubt == MIXED_BY_GIT:
+        return f"one call had Git bring lines and changed them too, so some may be {whose} work or a colleague's"
+    return f"it changed while `{doubt}` ran, and may be {whose} edit"
 
 
 def sessions_of(agents: Iterable[str]) -> list[str]:

@@ -174,3 +174,13 @@ def test_a_read_only_git_dir_is_answered_with_the_setting_for_codex(repo, monkey
     monkeypatch.setattr(os, "access", lambda path, mode: (path, mode) != (git_dir, os.W_OK) and access(path, mode))
     ended = repo.box.synapse("commit", "-m", "x")
     assert ended.code == 4 and f'writable_roots = ["{git_dir}"]' in ended.err
+
+
+def test_a_file_in_a_submodule_that_is_not_checked_out_is_not_committed(box):
+    repo = Recorded(box, {"a": "1\n", ".gitmodules": '[submodule "vendor"]\npath = vendor\n'})
+    link = "git update-index --add --cacheinfo 160000,$(git rev-parse HEAD),vendor"
+    repo.run("you", f"mkdir vendor; {link}; git commit -qm link")
+    repo.write("you", "vendor/notes", "mine\n")
+    repo.write("you", "a", "2\n")
+    repo.synapse("commit", "--of", "you", "-m", "mine")
+    assert repo.git("show", "--format=", "--name-only") == "a\n"

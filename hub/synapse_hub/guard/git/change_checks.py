@@ -84,10 +84,13 @@ class ChangeChecks:
         work = commit_lookups.committed(scene, here, changed.paths, env) if scene else Commit(())
         giving_way = self._giving_way(author.name, here, changed.paths) if scene else ()
         remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way, options))
+        if doubtful := [file.path for file in work.files if file.doubtful]:
+            remarks.append(f"This commit includes changes in {stakes.paths(doubtful)} that may be the user's edits.")
         if scene:
             commit_lookups.note_rebase_step(scene, here, changed.paths)
             kinds = {owner.kind for file in work.files for owner in file.owners}
-            scene.authorship.expect_commit(here, has_persons_work=not kinds.isdisjoint({"person", "inherited"}))
+            has_persons_work = bool(doubtful) or not kinds.isdisjoint({"person", "inherited"})
+            scene.authorship.expect_commit(here, has_persons_work=has_persons_work)
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
         if named:
             remarks.append(f"This commit includes the user's edits in {stakes.paths(named)}.")

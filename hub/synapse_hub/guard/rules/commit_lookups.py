@@ -6,6 +6,8 @@ import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cache
 
+from msgspec.structs import replace
+
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.changes.work import moves
@@ -78,7 +80,9 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
     joined = cache(lambda: _joined_files(scene, here))
     found = []
     for path in (path for path in foreign if path not in as_merged):
-        whose = scene.owners((one for one in staged[path] if not _is_own(scene, one)), here)
+        others = {writer for writer in staged[path] if not _is_own(scene, writer)}
+        doubtful = {writer for writer in others if _is_own_or_persons(scene, writer)}
+        whose = scene.owners(others - doubtful, here)
         if any(owner.kind == "agent" for owner in whose):
             whose -= _idle_partners(scene, joined().get(path, NOBODY))
         if (
@@ -95,7 +99,7 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
         )
         if index_name.startswith(PRIVATE_INDEX):  # `synapse-git commit` takes uncertain lines only by name
             whose = frozenset(owner for owner in whose if owner.kind != "either")
-        found.append(StagedFile(path, whose, path in named, touched_up, shared))
+        found.append(StagedFile(path, whose, path in named, touched_up, shared, doubtful=bool(doubtful)))
     as_it_is = index_name == "index"
     persons_index = as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths)
     own = []
@@ -118,6 +122,11 @@ def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None
 
 def _is_own(scene: Scene, writer: Writer) -> bool:
     return writer.may_be(scene.agent) and not writer.is_uncertain
+
+
+def _is_own_or_persons(scene: Scene, writer: Writer) -> bool:
+    """Such a change is committed unasked: a build often updates a tracked file, and a commit loses nothing."""
+    return writer.is_doubtful and _is_own(scene, replace(writer, doubt=""))
 
 
 def _joined_files(scene: Scene, here: Checkout) -> dict[str, Writers]:

@@ -101,6 +101,7 @@ class StagedFile(NamedTuple):
     """``owners``: of the changes that are staged. ``named``: the agent has called the file by its name.
 
     ``touched_up``: the person wrote there only after an agent had. ``shared``: the agent has changes in the file.
+    ``doubtful``: a staged change is the agent's or the person's. That is not among ``owners``.
     """
 
     path: str
@@ -108,6 +109,7 @@ class StagedFile(NamedTuple):
     named: bool = False
     touched_up: bool = False
     shared: bool = False
+    doubtful: bool = False
 
 
 Return: TypeAlias = Literal["", "clean", "conflict", "unstaged", "unknown"]

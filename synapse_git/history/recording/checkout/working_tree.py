@@ -245,13 +245,16 @@ class WorkingTree:
 
     def submodules(self) -> list[str]:
         """The paths that ``.gitmodules`` names, of submodules that are checked out."""
+        return [path for path in self.declared_submodules() if os.path.lexists(f"{self.full(path)}/.git")]
+
+    def declared_submodules(self) -> list[str]:
+        """All paths that ``.gitmodules`` names."""
         try:
             listed = files.read(f"{self.root}/.gitmodules", _MAX_ATTRIBUTES_BYTES)
         except OSError:
             return []
         paths = map(repo_paths.from_bytes, re.findall(rb'(?m)^\s*path\s*=\s*"?(.*?)"?\s*$', listed))
-        inside = (path for path in paths if path and not {"", ".", ".."} & set(path.split("/")))
-        return [path for path in inside if os.path.lexists(f"{self.full(path)}/.git")]
+        return [path for path in paths if path and not {"", ".", ".."} & set(path.split("/"))]
 
     def _ignored_beneath(self, directories: Iterable[str]) -> Iterator[str]:
         selection, waiting, listed = self.selection(), deque(directories), 0

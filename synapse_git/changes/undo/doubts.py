@@ -1,0 +1,35 @@
+"""List the changes that an undo leaves, because they are the agent's or the person's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from synapse_git.changes.undo.request import Left, Request
+from synapse_git.changes.undo.turn_choice import ChosenTurns
+from synapse_git.changes.work.checkout_work import Work, names_of
+from synapse_git.history.lines.writers import YOU, explain_doubt
+
+
+def left(work: Work, request: Request, turns: ChosenTurns | None) -> Iterator[Left]:
+    """One for each file that still has such a change. Raises: CheckoutError."""
+    if request.is_move:  # `split` names them itself
+        return
+    in_turns = _doubts_in(work, turns) if turns else {}
+    if turns and not in_turns:
+        return
+    person = "the user" if request.actor else YOU
+    for file in work.files(request.pathspecs):
+        owners = [owner for owner in file.owners if request.may_mean(owner) and not request.selects(owner)]
+        if owners and (not turns or file.path in in_turns):
+            doubt = in_turns.get(file.path) or min(owners).doubt
+            yield Left(file.path, "doubtful", names_of(owners), detail=explain_doubt(doubt, person))
+
+
+def _doubts_in(work: Work, turns: ChosenTurns) -> dict[str, str]:
+    """By path, the `Writer.doubt` of its last doubtful change in these turns."""
+    doubts = {}
+    for stored in work.store.entries_naming(turns.agent, turns.start, turns.end):
+        writer = stored.entry.writer
+        if stored.worktree == work.worktree and writer.doubt and writer.may_be(turns.agent):
+            doubts[stored.path] = writer.doubt
+    return doubts

@@ -1,0 +1,158 @@
+"""What you save while a program runs that is not meant to write is never removed without your word."""
+
+import os
+import pty
+import re
+import subprocess
+
+import pytest
+
+from tests.box import PROGRAMS
+from tests.changes.turns.clone import Clone
+from tests.simulated_agent.routes import OwnProcess
+from tests.waiting import until_files_are_newer
+
+SAVE = "echo MINE >>docs/guide.md"
+
+
+@pytest.fixture
+def clone(box, repo):
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    clone = Clone(box, route=OwnProcess)
+    clone.sh("git checkout -q long")
+    return clone
+
+
+def play(clone, command="go build ./...", save=SAVE):
+    """In one turn the agent edits `long`, and then you save during its command."""
+    agent = clone.agent
+    agent.event("UserPromptSubmit", prompt="fix it")
+    agent.edit("long", "line 60", "AGENT = compute(1)")
+    call = agent.begin("Bash", {"command": command})
+    until_files_are_newer(clone.box)
+    clone.sh(save)
+    agent.end(call)
+    agent.event("Stop")
+
+
+def read(clone, path):
+    return (clone.root / path).read_text()
+
+
+@pytest.mark.parametrize("choice", [["--last"], ["claude-1"], ["--last", "--force", "--", "long", "notes", "docs"]])
+@pytest.mark.parametrize("path", ["docs/guide.md", "long", "notes"])
+def test_an_undo_leaves_it_and_prints_the_command_that_takes_it(box, clone, path, choice):
+    before = read(clone, path)
+    play(clone, save=f"echo MINE >>{path}")
+    said = box.done("synapse-git", "undo", *choice)
+    assert f"{path}: it changed while `go build` ran, and may be your edit" in said
+    assert read(clone, path) == f"{before}MINE\n" and "AGENT" not in read(clone, "long")
+    clone.sh(re.search(r"synapse-git undo .*", said)[0])
+    assert read(clone, path) == before
+
+
+@pytest.mark.parametrize(
+    "command", ["git pull", "git commit -m fix long", "git switch -c x && make", "./gradlew build", "cc docs/guide.md"]
+)
+def test_gits_commands_and_wrapper_scripts_are_no_evidence(box, clone, command):
+    box.write("gradlew", "#!/bin/sh\necho building >build/log.txt\n")
+    play(clone, command)
+    left = box.synapse("undo", "--last", "--json").json()["left"]
+    assert [(place["path"], place["why"]) for place in left] == [("docs/guide.md", "doubtful")]
+    assert "MINE" in read(clone, "docs/guide.md")
+
+
+@pytest.mark.parametrize(
+    ("command", "path"), [("go generate ./...", "docs/guide.md"), ("go build", "go.sum"), ("go build", "binary")]
+)
+def test_what_a_program_is_meant_to_write_is_undone(box, clone, command, path):
+    clone.sh("echo sums >go.sum; git add go.sum; git commit -qm sums")
+    play(clone, command, f"echo output >>{path}")
+    box.done("synapse-git", "undo", "--last")
+    assert clone.sh("git status -s") == "?? notes\n"
+
+
+@pytest.mark.parametrize("command", ["go build", "npm test"])
+def test_a_file_that_you_rename_meanwhile_is_not_deleted(box, clone, command):
+    before = read(clone, "docs/guide.md")
+    play(clone, command, "mv docs/guide.md docs/moved.md")
+    box.done("synapse-git", "undo", "--last")
+    assert read(clone, "docs/moved.md") == before
+
+
+@pytest.mark.parametrize("choice", ["--last", "claude-1"])
+def test_your_correction_of_the_agents_line_stops_the_undo(box, clone, choice):
+    play(clone, save="perl -pi -e 's/compute.1/compute(2/' long")
+    assert box.synapse("undo", choice).code == 1 and "compute(2)" in read(clone, "long")
+
+
+def test_a_save_in_the_file_that_the_same_call_edits_is_left(box, clone):
+    edit = "perl -pi -e 's/^line 30$|FEATURE/AGENT2/' long"
+    play(clone, f"{edit} && go build", f"{edit}; echo MINE >>long")
+    box.done("synapse-git", "undo", "--last")
+    assert clone.shown() == ["+MINE", "+NOTES"]
+
+
+def test_the_turn_names_it_and_does_not_show_it(box, clone):
+    play(clone)
+    assert clone.in_turn() == ["+AGENT"] and "may be your edit: docs/guide.md" in box.synapse("diff", "--last").err
+    (turn,) = box.synapse("turns", "--json").json()["turns"]
+    assert [file["path"] for file in turn["doubtful"]] == ["docs/guide.md"]
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "git checkout -- docs/guide.md",
+        "synapse-git undo claude-1 -- docs/guide.md",
+        "synapse-git undo claude-1 --with-doubtful",
+        "synapse-git undo 'claude-1 or you'",
+        "synapse-git adopt 'claude-1 or you' && synapse-git undo claude-1 -- docs/guide.md",
+    ],
+)
+def test_the_agent_cannot_discard_it_without_you(clone, command):
+    play(clone)
+    clone.agent.run(command, check=False)
+    assert "MINE" in read(clone, "docs/guide.md")
+
+
+def test_a_script_that_discards_it_has_lost_your_work(clone):
+    play(clone)
+    assert "work of the user: docs/guide.md" in clone.agent.run_script("git checkout -q docs").told
+    assert len(clone.needs("loss")) == 1
+
+
+def test_you_may_discard_it_or_make_it_yours(box, clone):
+    play(clone, save=f"{SAVE}; echo NOTES >>src/a.py")
+    clone.sh("git checkout -q src/a.py")
+    box.done("synapse-git", "adopt", "claude-1 or you")
+    assert (clone.shown("you"), clone.needs("loss")) == (["+MINE", "+NOTES"], [])
+    assert box.synapse("undo", "--last", "--json").json()["left"] == []
+
+
+def test_commit_takes_it_only_by_name(clone):
+    play(clone)
+    assert "Left out: changes in docs/guide.md" in clone.agent.run("synapse-git commit -m fix").result.text
+    clone.agent.run("synapse-git commit -m guide -- docs/guide.md")
+    assert clone.sh("git show --format= --name-only") == "docs/guide.md\n"
+
+
+def test_a_sweep_commits_it_unasked_and_names_it(clone):
+    play(clone)
+    assert "docs/guide.md that may be the user's edits" in clone.agent.run("git commit -qam fix").result.text
+
+
+@pytest.mark.parametrize(("answer", "stays"), [(b"n\n", True), (b"y\n", False)])
+def test_a_terminal_is_asked(box, clone, answer, stays):
+    play(clone)
+    outer, inner = pty.openpty()
+    words = [PROGRAMS / "synapse-git", "undo", "--last"]
+    with subprocess.Popen(words, stdin=inner, stdout=inner, stderr=inner, cwd=box.cwd, env=box.env) as undo:
+        os.close(inner)
+        shown = b""
+        while b"[y/N]" not in shown:
+            shown += os.read(outer, 1000)
+        os.write(outer, answer)
+    os.close(outer)
+    assert b"docs/guide.md" in shown
+    assert (undo.returncode, "MINE" in read(clone, "docs/guide.md")) == (0, stays)
