@@ -47,6 +47,7 @@ RELEASES = (
     "9c4c3e9",
     "118ffdd",
     "782bbb8",
+    "0980f65",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
