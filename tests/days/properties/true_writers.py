@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from tests.days import marks, patches, printed
@@ -79,17 +79,18 @@ def check_commit(day: Day, act: Act) -> None:
     """``act`` has run ``commit --of``, which may act in another worktree."""
     day.count("property", "7 true writers: commits")
     names = set(_OF.findall(act.command))
+    named_files = act.command.partition(" -- ")[2].split()
     for root, before in act.before.worktrees.items():
         after = act.after.worktrees[root]
         if changed := before.differences(after):
             day.fail("a commit changed files", ", ".join(sorted(changed)), act.said)
         if before.head != after.head:
-            _check_exact(day, "a commit", before, names, _between(day, before.head, after.head), act.said)
+            _check_exact(day, "a commit", before, names, _between(day, before.head, after.head), act.said, named_files)
             same_order.check(day, "a commit", day.oracle.files(after.head).values(), act.said)
         elif root == act.root and _is_refused_for_a_shared_file(day, act, names):
             day.exempt(Exemption.COMMIT_REFUSED)
         elif root == act.root:
-            _check_exact(day, "a commit", before, names, marks.NONE, act.said)
+            _check_exact(day, "a commit", before, names, marks.NONE, act.said, named_files)
 
 
 def _movers_of_deleted(day: Day, act: Act, mark: str) -> set[Actor]:
@@ -101,10 +102,14 @@ def _movers_of_deleted(day: Day, act: Act, mark: str) -> set[Actor]:
     return day.facts.movers(mark)
 
 
-def _check_exact(day: Day, what: str, worktree: Worktree, names: set[str], changes: Marks, said: str) -> None:
-    """``changes`` must be those that ``names`` have made in the worktree."""
+def _check_exact(
+    day: Day, what: str, worktree: Worktree, names: set[str], changes: Marks, said: str, files: Collection[str] = ()
+) -> None:
+    """``changes`` must be those that ``names`` have made in the worktree, or only in ``files`` if any are given."""
     allowed, required = set(), set()
     for change, writers in _writers(day, worktree).items():
+        if files and set(files).isdisjoint(_paths(day, worktree, [change])):
+            continue
         if writers & names:
             allowed.add(change)
         if writers <= names:
