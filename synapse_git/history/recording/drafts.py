@@ -64,7 +64,8 @@ class Draft:
 
     def typed_lines(self) -> list[Line] | None:
         """The lines of the file, of which only those are still marked fresh that are the writer's new work."""
-        returned = [hunk for hunk in self.returned if hunk not in self.stashed_unseen]
+        # An equal hunk may also be on record, and is then no new work.
+        returned = list((Counter(self.returned) - Counter(self.stashed_unseen)).elements())
         return file_owners.settle(self.owned, FRESH, returned).lines
 
 

@@ -68,3 +68,11 @@ def test_a_discard_and_its_recovery_cancel_out_around_an_edit(box, repo):
     clone = Clone(box)
     clone.turn("git checkout -q long", put(60, "AGENT"), "synapse-git recover long")
     assert clone.in_turn() == ["+AGENT"]
+
+
+def test_a_stash_and_a_pop_bring_no_line_of_an_earlier_turn_into_this_one(box, repo):
+    clone = Clone(box)
+    clone.sh("git checkout -q long")
+    clone.turn("echo AGENT >>long")
+    clone.turn("git stash -q", "git rebase -q main", "git stash pop -q")
+    assert (clone.in_turn(1), clone.in_turn(2)) == (["+AGENT"], [])

@@ -174,3 +174,10 @@ def test_formatting_a_renamed_file_after_a_pop_is_the_formatters_work(here):
     begin_call(here)
     here.by("ana", "sed -i.bak 's/^/  /' moved; rm moved.bak")
     assert here.owners("moved") == ["ana", "bob"]
+
+
+def test_your_deletion_of_an_agents_file_is_yours_after_a_commit_and_a_reset(here):
+    here.by("ana", "echo ana >>a")
+    here.by_person("git rm -qf a; git commit -qm gone")
+    here.by_person("git reset -q --soft HEAD~1")
+    assert here.owners("a") == [""]

@@ -69,6 +69,8 @@ class GitReturns:
         reading = draft.reading
         if reading.old and reading.old.base != reading.base_key:
             before = reading.old.ownership.with_text(draft.old.texts)
+            if draft.old.mode and not draft.new.mode:  # the commit has a deletion, and not the recorded lines
+                before = Owned(None, frozenset({draft.cause.writer}))
             after = state.ownership.with_text(draft.new.texts) if state else None
             committed_lines.record(self._store, draft.path, reading.base_key, before, after)
 
