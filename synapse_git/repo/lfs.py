@@ -8,6 +8,7 @@ import os
 import re
 
 from synapse_git.base import files
+from synapse_git.repo import git_config
 
 _UPLOAD = re.compile(rb"^[^#\n]*lfs pre-push", re.MULTILINE)
 _POINTER = re.compile(rb"version https://git-lfs\S+\n(?:ext-.*\n)*oid sha256:([0-9a-f]{64})\nsize (\d{1,20})\n")
@@ -46,12 +47,14 @@ def pointer_to(content: bytes) -> bytes:
 
 
 def content(common_dir: str, pointer: bytes, most: int) -> bytes | None:
-    """None if the usual storage lacks it, or it has more than ``most`` bytes."""
+    """None if the storage lacks it, or it has more than ``most`` bytes. Raises: CheckoutError."""
     found = _POINTER.fullmatch(pointer)
     if found is None or int(found[2]) > most:
         return None
     name = found[1].decode()
+    configured = git_config.cached(common_dir).last("lfs.storage")
+    storage = os.path.join(common_dir, (configured and configured.value) or "lfs")
     try:
-        return files.read(f"{common_dir}/lfs/objects/{name[:2]}/{name[2:4]}/{name}", most)
+        return files.read(f"{storage}/objects/{name[:2]}/{name[2:4]}/{name}", most)
     except OSError:
         return None

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
@@ -255,3 +257,12 @@ def test_a_replaced_line_stays_its_writers_when_another_commits_the_files_rename
     here.by("ben", "git mv a renamed")
     here.by("ben", "git commit -qm rename")
     assert here.owners("renamed") == ["ana"]
+
+
+@pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
+def test_an_edit_of_a_file_in_lfs_is_no_loss_when_the_storage_is_elsewhere(here):
+    here.by_person("git lfs install --local; git config lfs.storage $PWD/../store; git lfs track big")
+    here.by_person("seq 9 >big; git add .; git commit -qm big")
+    here.by("ana", "echo ana >>big")
+    here.by_person("echo mine >>big")
+    assert (here.owners("big"), here.lost()) == (["", "ana"], [])
