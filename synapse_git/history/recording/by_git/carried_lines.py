@@ -17,14 +17,13 @@ from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.by_git import git_moves
 from synapse_git.history.recording.drafts import recorded_content
-from synapse_git.history.recording.losses.other_files import CARRIED_WITHIN_S
+from synapse_git.history.recording.losses.other_files import CARRIED_WITHIN_S, SAME_COMMAND_S
 from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import file_owners, turns
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Store, Stored
 
-_SAME_COMMAND_S = 5.0
 _MAX_ARRIVALS = 10
 (_FRESH_WRITER,) = FRESH
 
@@ -84,7 +83,7 @@ def _may_be_one_move(departure: Entry, arrival: Entry, changed_since: float) -> 
     """``changed_since``: when the other file was written. A new worktree is recorded only some time after that."""
     if not departure.writer.has_same_actor(arrival.writer):
         # What a call has written in a worktree that it has just made may count as the person's.
-        is_same_moment = abs(departure.at - changed_since) < _SAME_COMMAND_S
+        is_same_moment = abs(departure.at - changed_since) < SAME_COMMAND_S
         return not arrival.writer.agents and arrival.is_from_head and is_same_moment
     if departure.victims:
         return abs(departure.at - arrival.at) < CARRIED_WITHIN_S

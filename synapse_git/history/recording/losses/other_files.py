@@ -12,7 +12,7 @@ from functools import cached_property
 from synapse_git.base import repo_paths
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line, Undone
-from synapse_git.history.lines.writers import Writer, Writers
+from synapse_git.history.lines.writers import PERSON, Writer, Writers
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage.records import Copy, FileState
@@ -20,6 +20,8 @@ from synapse_git.history.storage.store import FileSet, Store
 
 CARRIED_WITHIN_S = 600.0
 """Lines that leave one worktree and arrive in another within this time were carried there."""
+SAME_COMMAND_S = 5.0
+"""Changes in two worktrees within this time may be those of one command."""
 
 _MAX_TWINS = 5
 # Lines are looked for in the files of this many of the latest entries.
@@ -130,6 +132,8 @@ class OtherFiles:
 def _is_carried(original: FileState, twin: FileState, by: Writer) -> bool:
     """Has an agent just copied others' work?"""
     is_others = not any(map(by.overlaps, original.ownership.owners))
-    is_by_carrier = all(owner.agents == by.agents for owner in twin.ownership.owners)
+    # What a call writes in a worktree that it has just made may count as the person's.
+    has_just_arrived = twin.ownership.owners == {PERSON} and twin.since > time.time() - SAME_COMMAND_S / 2
+    is_by_carrier = has_just_arrived or all(owner.agents == by.agents for owner in twin.ownership.owners)
     is_recent = twin.copy.at > time.time() - CARRIED_WITHIN_S / 2  # with room for the rest of the call
     return bool(by.agents) and is_others and is_by_carrier and is_recent and not original.ignored
