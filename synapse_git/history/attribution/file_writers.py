@@ -190,9 +190,12 @@ class Inquiry:
                 yield Suspect(call.agent, call.id, number, step, standing)
 
     def _doubt_about(self, finding: Finding) -> str:
-        if finding.evidence >= Evidence.TARGET:
+        if finding.evidence >= Evidence.WORDS or not finding.suspects:
             return ""
-        return self._doubt(finding.suspects)
+        # The agent's steps with weaker evidence count too, such as a formatter after a pop.
+        weaker = (suspect for suspect in self._suspects if Evidence.ANYTHING <= suspect.standing < finding.evidence)
+        beside = (suspect for suspect in weaker if suspect.agent in finding.agents and not suspect.earlier)
+        return self._doubt([*finding.suspects, *beside])
 
     def _doubt(self, suspects: Sequence[Suspect]) -> str:
         """The name of a step that ran, if none of ``suspects`` is meant to write the file. See `Writer.doubt`."""
@@ -208,10 +211,16 @@ class Inquiry:
             case Purpose.RUNS:
                 return False
             case Purpose.CHECKS_OUT:
-                return suspect.standing >= Evidence.MENTION or self._may_be_from_git
+                return self._may_be_from_git
             case Purpose.COMMITS:
-                # Hooks also put the unstaged changes aside, which leaves a file clean.
-                return self._changed.clean or any(map(Writer((suspect.agent,)).overlaps, self._changed.owners))
+                return self._may_be_by_hooks(suspect)
+
+    def _may_be_by_hooks(self, commit: Suspect) -> bool:
+        if self._changed.clean:  # hooks also put the unstaged changes aside
+            return True
+        if any(other.call == commit.call and other.step.purpose is Purpose.RUNS for other in self._suspects):
+            return False
+        return any(map(Writer((commit.agent,)).overlaps, self._changed.owners))
 
     @cached_property
     def _is_source(self) -> bool:
@@ -228,13 +237,14 @@ class Inquiry:
         is_named = any(_names(call, self._changed.path) for call in calls) and finding.evidence >= Evidence.TARGET
         # A script that replaces an ignored file such as `.env` has to stay a guess, or it would lose nothing.
         is_in_text = finding.evidence >= Evidence.WORDS and Kind.SCRIPT in kinds and not self._changed.ignored
-        is_sure = len(finding.agents) == 1 and (is_named or is_in_text)
+        doubt = self._doubt_about(finding)
+        is_sure = len(finding.agents) == 1 and (is_named or is_in_text) and not doubt
         confirmed = {call.agent for call in calls if call.running_since is not None}
         has_run = confirmed.issuperset(finding.agents) or (
             is_sure and is_in_text and finding.evidence is Evidence.QUOTE
         )
         seen = 0.0 if has_run else _time_within(self._changed, last)
-        writer = Writer(finding.agents, "sure" if is_sure else "probably", seen, doubt=self._doubt_about(finding))
+        writer = Writer(finding.agents, "sure" if is_sure else "probably", seen, doubt=doubt)
         exact = is_named and all(call.exact for call in calls)
         quoted = finding.evidence is Evidence.QUOTE and not any(suspect.step.is_patch for suspect in finding.suspects)
         generates = finding.evidence is Evidence.TEST_OUTPUT
@@ -323,5 +333,8 @@ def _steps(call: Call, path: str) -> tuple[WritingStep, ...]:
         steps = (WritingStep(Kind.PROGRAM, reach, scope=call.scope),)
     if _names(call, path) and not any(step.has_target(path) for step in steps):
         kind = Kind.EDIT if call.reason == EDIT else Kind.PROGRAM
-        return (*steps, WritingStep(kind, targets=call.named, scope=call.scope))
+        step = WritingStep(kind, targets=call.named, scope=call.scope)
+        if call.stashes and call.steps is not None:  # it is a file of the stash entry
+            step = replace(step, purpose=Purpose.CHECKS_OUT, name="git stash")
+        return (*steps, step)
     return steps

@@ -44,9 +44,9 @@ class Purpose(StrEnum):
     WRITES = "writes"
     # None: a compiler, a test runner, or a program that we do not know.
     RUNS = "runs"
-    # Those that it names or deletes, or into which it writes a version that Git has.
+    # Those that it deletes, or into which it writes a version that Git has.
     CHECKS_OUT = "checks out"
-    # Those that its agent has changed, since the commit's hooks may format them.
+    # Those that its agent has changed, since the commit's hooks may format them. None if another program runs too.
     COMMITS = "commits"
 
 

@@ -127,6 +127,18 @@ def git_verb(command: Command) -> str:
     return (operands[0] or "") if operands else ""
 
 
+def only_starts_branch(command: Command) -> bool:
+    """Is it a ``git checkout -b`` or ``git switch -c`` at HEAD? That writes no file."""
+    if git_verb(command) not in ("checkout", "switch"):
+        return False
+    given = arguments(after_git_verb(command), "b c")
+    return given.has("b", "c") and given.options <= {"b", "c", "q", "quiet"} and not given.operands
+
+
+def after_git_verb(command: Command) -> list[Word]:
+    return arguments(command.words[1:], GIT_VALUED, leading=True).operands[1:]
+
+
 def _writes_only_changes(command: Command) -> bool:
     program = command.program
     words = command.words[1:]

@@ -64,5 +64,4 @@ def _cannot_unstash(command: Command) -> bool:
 
 
 def _after_verb(command: Command) -> Arguments:
-    verb_and_rest = arguments(command.words[1:], programs.GIT_VALUED, leading=True).operands
-    return arguments(verb_and_rest[1:], "m message s strategy X strategy-option onto")
+    return arguments(programs.after_git_verb(command), "m message s strategy X strategy-option onto")

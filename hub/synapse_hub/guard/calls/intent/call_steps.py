@@ -16,6 +16,7 @@ from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, 
 from synapse_hub.guard.calls.intent import purposes, script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.rules import table
 from synapse_hub.guard.shell import installers, programs
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.options import arguments
@@ -121,6 +122,8 @@ class _StepReader:
             yield from self._of_script(script, command, is_inline=False)
         elif command.program in ("git", "synapse-git"):  # a commit's message is in no file
             yield self._placed(_program_step(command), command, _restored(command))
+            if moved := _moved_by_git(command):
+                yield self._placed(WritingStep(Kind.PROGRAM, targets=_targets(moved)), command)
         elif formatted := programs.formatted_files(command):
             yield self._placed(WritingStep(Kind.PROGRAM, Reach.NAMED), command, formatted)
         else:
@@ -258,6 +261,18 @@ def _is_scratch_file(command: Command) -> bool:
 def _restored(command: Command) -> list[str]:
     """The arguments of a command of Git's that writes the files which it is given."""
     return _arguments(command) if programs.git_verb(command) in ("checkout", "restore", "stash", "rm", "mv") else []
+
+
+def _moved_by_git(command: Command) -> list[str]:
+    """The absolute old and new paths of a ``git mv``. It moves uncommitted content too, which Git has not stored."""
+    if programs.git_verb(command) != "mv" or not (directory := table.step_of(command).directory):
+        return []
+    operands = arguments(programs.after_git_verb(command), "").operands
+    paths = [joined(directory, word) for word in operands if word]
+    if paths and os.path.isdir(paths[-1]):
+        *sources, folder = paths
+        return [*sources, *(joined(folder, os.path.basename(source)) for source in sources)]
+    return paths
 
 
 def _targets(paths: Sequence[str]) -> tuple[bytes, ...]:

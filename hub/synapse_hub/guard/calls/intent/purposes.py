@@ -36,6 +36,8 @@ def of(command: Command) -> Purpose:
         return Purpose.COMMITS
     if verb in _EDITING_VERBS or command.program in ("source", "."):
         return Purpose.WRITES
+    if programs.only_starts_branch(command):
+        return Purpose.RUNS
     if command.program in _GIT_FRONT_ENDS:
         return Purpose.CHECKS_OUT
     if programs.is_fixing_checker(command) or any(map(_says_it_writes, _telling_words(command))):
@@ -62,20 +64,22 @@ def _of_own_command(command: Command) -> Purpose:
         return Purpose.COMMITS
     if "land" in command.words[:4]:
         return Purpose.CHECKS_OUT
-    if "prepare" in command.words[:4]:
-        return Purpose.RUNS
-    return Purpose.WRITES
+    # The hub records by itself what it writes for `undo` and `split`.
+    return Purpose.WRITES if "recover" in command.words[:4] else Purpose.RUNS
 
 
 def _telling_words(command: Command) -> Iterator[str]:
     """The program's name, its tasks, and its options without their values. Paths are left out."""
     yield command.program.partition("@")[0]
-    previous = ""
+    previous, has_task = "", False
     for word in filter(None, command.words[1:_MAX_WORDS]):
         if word.startswith("-"):
             if not word.startswith("--no-"):
                 yield word.partition("=")[0]
+        elif has_task and previous.startswith("-"):
+            pass  # an option's value, as in `docker build -t fix-login`
         elif _is_task(command, word, previous):
+            has_task = has_task or not (word == "run" or previous.startswith("-"))
             yield word
         previous = word
 
@@ -94,4 +98,6 @@ def _is_task(command: Command, word: str, previous: str) -> bool:
 def _says_it_writes(name: str) -> bool:
     if _FORMATTER.fullmatch(name):
         return True
-    return any(word.startswith(_WRITING_WORDS) for word in words.split(name.encode(errors="replace")))
+    parts = words.split(name.encode(errors="replace"))
+    only_checks = parts[-1:] == [b"check"]  # such as `format:check`
+    return not only_checks and any(part.startswith(_WRITING_WORDS) for part in parts)

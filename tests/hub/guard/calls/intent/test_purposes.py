@@ -22,6 +22,8 @@ WRITERS = [
     "rails db:migrate",
     "mytool --write-docs",
     "rubocop -a",
+    "npm run -s format",
+    "pnpm --filter web -r format",
     "pre-commit run -a",
 ]
 OTHERS = [
@@ -34,6 +36,10 @@ OTHERS = [
     "mytool --no-update",
     "mytool -m 'fix the tests'",
     "docker compose up",
+    "docker build -t fix-login .",
+    "npm run format:check",
+    "git checkout -qb fix",
+    "synapse-git undo --dry-run",
     "make",
 ]
 
