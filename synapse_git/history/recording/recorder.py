@@ -166,7 +166,7 @@ class Recorder:
         merged = MergeResult.of(self.tree) if readings else None
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, head)
         names = self.renamed_names(lambda: self._versions(readings, reader))
-        mixed = MixedCalls(self.tree, head, self.store.blobs, self._stashes, merged, readings)
+        mixed = MixedCalls(self.tree, head, self.store, self._stashes, merged, readings)
 
         def save_earlier(reading: Reading, version: Reading, cause: Cause) -> list[Change]:
             """Store a version that the file had on its way to ``reading``."""
@@ -179,8 +179,8 @@ class Recorder:
         found = []
         for reading in readings:
             cause = self._cause(reading, cause_of, merged)
-            if version := mixed.merged_version(reading, cause):
-                yield save_earlier(reading, version, cause._replace(writer=replace(cause.writer, how="git")))
+            if by_git := mixed.version_by_git(reading, cause):
+                yield save_earlier(reading, *by_git)
             found.append((reading, cause))
         found = [(reading, mixed.cause(reading, cause)) for reading, cause in found]
         drafts = []
@@ -286,6 +286,8 @@ class Recorder:
             parking.give_back(self.store, self.tree, one)
         for one in drafts:
             git_returns.follow(one)
+            if head != self.head:
+                parking.give_back_edited(self.store, one)
         others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
         copied = CopiedLines(self.store, self.id, others, self.lines_to_protect)
         for one in changed:

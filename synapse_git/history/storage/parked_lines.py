@@ -1,6 +1,6 @@
 """The person's uncommitted lines that an agent has handed to Git in its current turn, as by a temporary commit.
 
-The records last until the turn ends. Functions may raise `HistoryError`.
+The records last until a turn ends with no rebase or merge in progress. Functions may raise `HistoryError`.
 """
 
 from __future__ import annotations

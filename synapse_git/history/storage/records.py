@@ -151,8 +151,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         """Those whose work this change lost. If there are none, it is no loss."""
         if self.is_disposable or self.undone:
             return NOBODY
-        hurt = {owner for hunk in self.lost for owner in hunk.owners if hunk.size and self._hurts(owner)}
-        return frozenset(map(self._who_misses, hurt))
+        owners = NOBODY.union(*(hunk.owners for hunk in self.lost if hunk.size))
+        return frozenset(self._who_misses(owner) for owner in owners if self._hurts(owner))
 
     def _who_misses(self, owner: Writer) -> Writer:
         """If an agent discards what may be its own change, only the person can miss that."""

@@ -76,3 +76,28 @@ def test_a_stash_and_a_pop_bring_no_line_of_an_earlier_turn_into_this_one(box, r
     clone.turn("echo AGENT >>long")
     clone.turn("git stash -q", "git rebase -q main", "git stash pop -q")
     assert (clone.in_turn(1), clone.in_turn(2)) == (["+AGENT"], [])
+
+
+def test_a_pop_onto_the_same_version_and_an_edit_are_as_two_calls(box, repo):
+    clone = Clone(box)
+    before = (repo / "long").read_text()
+    clone.turn("git stash -q", f"git stash pop -q && {RENAME}")
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / "long").read_text() == before
+
+
+def test_a_doubtful_line_is_not_parted_from_the_line_that_it_replaces(box, repo):
+    clone = Clone(box)
+    clone.turn("git stash -q", "git rebase -q main", f"git stash pop -q && {RENAME}")
+    yours = box.synapse("diff", "you").out
+    assert ("-line 15" in yours) == ("+MINE" in yours)
+    box.done("synapse-git", "undo", "--last")
+    assert "MINE" in (repo / "long").read_text()
+
+
+def test_an_agents_own_stash_gives_no_doubt(box, repo):
+    clone = Clone(box)
+    clone.sh("git checkout -q long")
+    edit = "sed -i.bak s/AGENT/AGENT2/ long && rm long.bak"
+    clone.turn(put(60, "AGENT"), "git stash -q", "git rebase -q main", f"git stash pop -q && {edit}")
+    assert clone.shown(clone.agent.name) == ["+AGENT2"]

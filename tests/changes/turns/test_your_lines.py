@@ -61,7 +61,6 @@ NO_LOSSES = {
 @pytest.mark.parametrize("route", NO_LOSSES)
 def test_your_committed_line_needs_nobody_if_it_is_kept_or_was_meant_to_go(box, repo, route):
     clone = Clone(box)
-    clone.sh("git remote add origin .; git fetch -q origin")
     clone.turn(*NO_LOSSES[route])
     assert clone.needs("loss") == []
 
@@ -123,3 +122,20 @@ def test_the_advice_for_many_lost_files_does_not_bring_back_a_later_removal(box,
     box.done("synapse-git", "diff")
     clone.sh(printed_recover(box.synapse("status").out))
     assert {file.name for file in (repo / "many").iterdir()} == {f"{number}.md" for number in range(1, 13)}
+
+
+@pytest.mark.parametrize("then", ["true", "git commit -qa --amend --no-edit"])
+def test_your_line_that_the_agent_edits_while_it_is_committed_comes_back(box, repo, then):
+    clone = Clone(box)
+    before = (repo / "long").read_text()
+    clone.turn(PARK, "sed -i.bak s/MINE/MINE2/ long; rm long.bak", then, "git reset -q HEAD~1")
+    assert "the user's" in clone.agent.dry_run("git checkout .").reason
+    box.done("synapse-git", "undo", clone.agent.name)
+    assert (repo / "long").read_text() == before
+
+
+def test_your_line_needs_you_if_the_next_turn_resolves_it_away(box, repo):
+    clone = Clone(box, upstream=put(15, "UPSTREAM2"))
+    clone.turn(PARK, "git rebase main")
+    clone.turn("git checkout -q --ours long", CONTINUE)
+    assert len(clone.needs("loss")) == 1

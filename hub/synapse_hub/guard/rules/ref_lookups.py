@@ -112,6 +112,8 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
     if OWN in authors and (siblings := _siblings(scene, here, dropped)):
         yield Rewind(siblings, AtWork(), certain)
     if authors <= {OWN}:
+        if effect.with_content and target and not remotes.names(here.root):  # they may include the person's edits
+            yield from _unpushed_work(scene, here, head, target)
         return
     at_work = scene.at_work(here)
     present = {*at_work.agents, *scene.sessions_in(here)}

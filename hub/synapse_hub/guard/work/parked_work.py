@@ -7,6 +7,7 @@ import logging
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import vanished_lines
 from synapse_git.history.lines.writers import Cause, Writer
+from synapse_git.history.recording.by_git import parking
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.recovery.dropped_stashes import record_loss
 from synapse_git.history.storage import parked_lines
@@ -41,6 +42,8 @@ def _check_repository(history: RepositoryHistory, session: str) -> None:
     for parked in sorted(records, key=lambda parked: -parked.copy.at):
         watched = checkouts.get(parked.worktree)
         if watched and watched.recorder.tree.exists():
+            if parking.is_under_way(watched.recorder.tree):  # the next turn may yet resolve them away
+                continue
             with watched.locked():
                 _record_if_lost(watched.recorder, parked, known_tips)
             watched.wake()

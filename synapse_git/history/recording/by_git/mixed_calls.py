@@ -1,6 +1,6 @@
 """One call had Git bring lines into a file and then wrote or moved it, as ``git stash pop && sed -i …`` does.
 
-The result of a merge is known, and is recorded as a version of its own. A pop's lines are found by their text. Where
+Where Git's result is known, it is recorded as a version of its own. Otherwise its lines are found by their text. Where
 neither works, the change is doubtful, so that no undo takes Git's lines for the agent's.
 """
 
@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
 from synapse_git.history.lines.line_matching import is_significant
-from synapse_git.history.lines.writers import MIXED_BY_GIT, CallKind, Cause
+from synapse_git.history.lines.writers import MIXED_BY_GIT, CallKind, Cause, Writer
 from synapse_git.history.recording import shares
 from synapse_git.history.recording.by_git.merge_result import MergeResult
 from synapse_git.history.recording.checkout.reading import Reading, has_content
@@ -26,8 +26,9 @@ from synapse_git.history.recording.checkout.stashes import Commit, Stashes, chan
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.losses.survival import fingerprints
-from synapse_git.history.storage.blobs import Blobs
+from synapse_git.history.storage import makers
 from synapse_git.history.storage.file_owners import Content, content_of
+from synapse_git.history.storage.store import Store
 from synapse_git.repo import git
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
@@ -54,29 +55,47 @@ class MixedCalls:
         self,
         tree: WorkingTree,
         head: str,
-        blobs: Blobs,
+        store: Store,
         stashes: Stashes,
         merged: MergeResult | None,
         readings: Sequence[Reading],
     ) -> None:
         self._tree = tree
         self._head = head
-        self._blobs = blobs
+        self._store = store
         self._stashes = stashes
         self._merged = merged
         self._readings = {reading.path: reading for reading in readings}
         self._untraced: dict[str, _Untraced] = {}
+        self._own_entries: dict[tuple[str, tuple[str, ...]], bool] = {}
         self._merges: dict[float, str] = {}
 
-    def merged_version(self, reading: Reading, cause: Cause) -> Reading | None:
-        """The file as the call's merge left it, if the call has written it again."""
-        if not _may_be_mixed(reading, cause) or not _can_take_a_version(reading) or not (merge := self._merge(cause)):
+    def version_by_git(self, reading: Reading, cause: Cause) -> tuple[Reading, Cause] | None:
+        """The file as the call's merge or pop left it, if that is known and the call has written it again."""
+        if not _may_be_mixed(reading, cause) or not _can_take_a_version(reading):
             return None
-        result = self._tree.objects.entry(merge, reading.path)
+        by_git = cause._replace(writer=replace(cause.writer, doubt=""), kind=CallKind.ONLY_GIT, quoted=False)
+        if merge := self._merge(cause):
+            result = self._tree.objects.entry(merge, reading.path)
+            by_git = cause._replace(writer=replace(by_git.writer, how="git"))
+        else:
+            result = self._popped(reading, cause)
         if result is None or result == reading.base or not stat.S_ISREG(result.mode):
             return None
         content = self._tree.objects.read(result.id, HISTORY_MAX_FILE_BYTES)
-        return None if content is None else shares.with_content(reading, content)
+        if content is None or content == reading.stored:
+            return None
+        return shares.with_content(reading, content), by_git
+
+    def _popped(self, reading: Reading, cause: Cause) -> TreeEntry | None:
+        """A pop onto the version that the entry was made of gives the entry's. Git drops the entry only on success."""
+        dropped = self._stashes.dropped_since(cause.began)
+        for stash in self._stashes.recent():
+            entry = stash.commit
+            is_popped = cause.stashes == (entry.id,) and entry.id in dropped
+            if is_popped and self._tree.objects.entry(entry.parent, reading.path) == reading.base:
+                return entry.entry(self._tree.objects, reading.path)
+        return None
 
     def cause(self, reading: Reading, cause: Cause) -> Cause:
         """``cause``, made doubtful if the file may have lines of Git's that cannot be told from the call's own."""
@@ -86,10 +105,24 @@ class MixedCalls:
         sources = [stash.commit for stash in self._stashes.recent() if stash.commit.id in applied]
         if reading.old is None and (merge := self._merge(cause)):
             sources.append(Commit(merge, at=0.0, parent=self._head, untracked=""))
-        if not any(self._untraced_of(source).may_be_in(reading) for source in sources):
+        mixed = [source for source in sources if self._untraced_of(source).may_be_in(reading)]
+        if all(self._is_own(source, cause.writer) for source in mixed):
             return cause
         writer = replace(cause.writer, how="probably", doubt=MIXED_BY_GIT)
         return cause._replace(writer=writer, divide=None, stashes=applied)
+
+    def _is_own(self, entry: Commit, writer: Writer) -> bool:
+        """Is it a stash entry with nobody's lines but those of ``writer``?"""
+        key = entry.id, writer.agents
+        if key not in self._own_entries:
+            maker = makers.of(self._store, "stash", entry.id)
+            owners = set[Writer]()
+            for path in changed_paths(self._tree, entry):
+                for stored in self._store.entries_in_any_worktree(path):
+                    if stored.entry.stash == entry.id:
+                        owners |= stored.entry.owners
+            self._own_entries[key] = bool(maker and writer.may_be(maker.agent)) and all(map(writer.overlaps, owners))
+        return self._own_entries[key]
 
     def _merge(self, cause: Cause) -> str:
         """The tree that a merge, pick or squash of this call has written; '' for none."""
@@ -129,7 +162,7 @@ class MixedCalls:
         if reading is None:
             return []
         now = content_of(reading.stored, reading.mode)
-        return [now, recorded_content(reading.old, self._blobs)] if reading.old else [now]
+        return [now, recorded_content(reading.old, self._store.blobs)] if reading.old else [now]
 
     def _content(self, entry: TreeEntry | None) -> Content:
         if entry is None or entry.mode == GITLINK:
@@ -145,7 +178,7 @@ def _may_be_mixed(reading: Reading, cause: Cause) -> bool:
 
 def _can_take_a_version(reading: Reading) -> bool:
     """Git merges only into files without changes, so a recorded one has not been merged into since."""
-    is_plain = stat.S_ISREG(reading.mode) and not reading.excluded and not shares.is_filtered(reading)
+    is_plain = stat.S_ISREG(reading.mode) and bool(reading.blob) and not shares.is_filtered(reading)
     return is_plain and reading.old is None
 
 

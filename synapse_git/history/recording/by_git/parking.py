@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from synapse_git.base import repo_paths
-from synapse_git.history.lines import line_owners
-from synapse_git.history.lines.writers import YOU, sessions_of
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.line_owners import Line, Undone
+from synapse_git.history.lines.writers import YOU, Writers, sessions_of
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.losses.survival import divide
-from synapse_git.history.storage import parked_lines
+from synapse_git.history.storage import file_owners, parked_lines
 from synapse_git.history.storage.parked_lines import Parked
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import refs
@@ -36,10 +40,63 @@ def give_back(store: Store, tree: WorkingTree, draft: Draft) -> None:
     session = sessions_of(draft.cause.writer.agents)[0]
     records = parked_lines.of_file(store, session, draft.path)
     # During a rebase or merge the lines are on their way into a commit, and an abort loses none.
-    if not records or tree.is_rebasing() or refs.exists(tree.git_dir, "MERGE_HEAD"):
+    if not records or is_under_way(tree):
         return
     added, removed = line_owners.fresh_change(draft.owned.lines or ())
     hunks = dict.fromkeys(hunk for parked in records for hunk in parked.hunks)
     if back := divide(hunks, added, removed).found:
         draft.returned += back
         draft.unparked = True
+
+
+def give_back_edited(store: Store, draft: Draft) -> None:
+    """After a reset, record that the agent has built on a parked line which it edited while that was committed."""
+    writer, old = draft.cause.writer, draft.reading.old
+    has_new_base = old is None or old.base != draft.reading.base_key
+    if not writer.agents or not has_new_base or draft.reading.clean or draft.owned.lines is None:
+        return
+    for parked in parked_lines.of_file(store, sessions_of(writer.agents)[0], draft.path):
+        owned = file_owners.settle(draft.owned, frozenset({writer}), draft.returned)
+        content = store.blobs.get(parked.copy.blob) or b""
+        if draft.reading.raw != draft.reading.stored:
+            content = content.replace(b"\r\n", b"\n")
+        lines = owned.lines or []
+        for hunk in parked.hunks:
+            lines = _with_originals(lines, hunk, line_matching.split(content))
+        if lines != owned.lines:
+            draft.owned, draft.returned = owned._replace(lines=_with_removers(lines, parked.hunks)), []
+
+
+def is_under_way(tree: WorkingTree) -> bool:
+    """Is a rebase or merge in progress? Raises: CheckoutError."""
+    return tree.is_rebasing() or refs.exists(tree.git_dir, "MERGE_HEAD")
+
+
+def _with_originals(lines: Sequence[Line], hunk: Undone, parked_texts: Sequence[bytes]) -> list[Line]:
+    """Put each missing line of ``hunk`` above the agent's line that is an edit of it, as removed by that agent."""
+    missing = set(hunk.added).difference(fingerprint(line.text) for line in lines)
+    originals = [text for text in parked_texts if fingerprint(text) in missing]
+    rows = [row for row, line in enumerate(lines) if _is_agents(line.added_by) and not line.removed_by]
+    pairs = line_matching.similar_pairs(originals, [lines[row].text for row in rows])
+    original_at = {rows[edit]: originals[original] for original, edit in pairs}
+    result = []
+    for row, line in enumerate(lines):
+        if row in original_at:
+            result.append(Line(original_at[row], hunk.owners, line.added_by))
+        result.append(line)
+    return result
+
+
+def _with_removers(lines: Sequence[Line], hunks: Sequence[Undone]) -> list[Line]:
+    """Give the person back the removals of HEAD's lines, which went to whoever had replaced them last."""
+    removers = {text: hunk.owners for hunk in hunks for text in hunk.removed}
+    result = []
+    for line in lines:
+        if line.removed_by and not line.added_by:
+            line = line._replace(removed_by=removers.get(fingerprint(line.text), line.removed_by))
+        result.append(line)
+    return result
+
+
+def _is_agents(owners: Writers) -> bool:
+    return any(owner.agents and owner.how != "git" for owner in owners)

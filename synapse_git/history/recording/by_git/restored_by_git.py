@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cached_property, lru_cache
-from itertools import islice
+from itertools import groupby, islice
 
 from msgspec.structs import replace
 
@@ -63,6 +63,7 @@ class GitReturns:
             self._follow_new_base(draft)
             if draft.unstashed or draft.unparked:
                 _credit_git_for_others(draft)
+            _keep_replacements_whole(draft)
 
     def note_committed(self, draft: Draft, state: FileState | None) -> None:
         """``state``: the file's new record."""
@@ -288,6 +289,20 @@ def _is_about_whole_file(hunk: Undone) -> bool:
     return any(text.startswith(b"\0") for text in (*hunk.added, *hunk.removed))
 
 
+def _keep_replacements_whole(draft: Draft) -> None:
+    """The lines that a doubtful line replaces are doubtful too. Otherwise a commit could take the removal alone."""
+    if not draft.cause.writer.is_doubtful or not draft.returned:
+        return
+    back = {text for hunk in draft.returned for text in hunk.added}
+    replaced = set[bytes]()
+    for _, block in groupby(draft.owned.lines or (), line_owners.is_changed):
+        added, removed = line_owners.fresh_change(block)
+        if any(map(is_significant, added.keys() - back)):
+            replaced.update(removed)
+    for index, hunk in enumerate(draft.returned):
+        draft.returned[index] = replace(hunk, removed=tuple(text for text in hunk.removed if text not in replaced))
+
+
 def _credit_git_for_others(draft: Draft) -> None:
     if any(not owner.overlaps(draft.cause.writer) for owner in _settled(draft).owners):
         _credit_git(draft)
@@ -297,6 +312,7 @@ def _credit_git(draft: Draft) -> None:
     """Record the change as Git's, so that undoing the agent's turn leaves it. The agent keeps its own lines."""
     writer = draft.cause.writer
     if writer.agents and writer.how != "git":
+        _keep_replacements_whole(draft)
         draft.before_credit = writer, draft.typed_lines()
         draft.owned, draft.returned = _settled(draft), []
         draft.cause = draft.cause._replace(writer=replace(writer, how="git"))
