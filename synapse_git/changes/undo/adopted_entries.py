@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from synapse_git.changes.work.checkout_work import Work, by
-from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, YOU, Writer, Writers
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Stored
 
@@ -14,8 +14,18 @@ class AdoptedEntries:
     def __init__(self, work: Work, agent: str) -> None:
         self._work = work
         self._agent = agent
-        adoptions = (one for one in activity.read(work.store) if one.action is activity.Action.ADOPTION)
+        adoptions = [one for one in activity.read(work.store) if one.action is activity.Action.ADOPTION]
         self._adoptions = [adoption for adoption in adoptions if adoption.writer == agent]
+        self._of_doubtful = [adoption for adoption in adoptions if adoption.writer == f"{agent} or {YOU}"]
+
+    def was_given_to_agent(self, stored: Stored) -> bool:
+        """Has the person said that this doubtful change is the agent's?"""
+        for adoption in sorted(self._of_doubtful, key=lambda adoption: adoption.at):
+            if adoption.at < stored.entry.at:
+                continue
+            if not any(owner.is_doubtful for owner in self._owners_at(stored.path, adoption.at)):
+                return adoption.to == self._agent
+        return False
 
     def new_writer(self, stored: Stored) -> Writer | None:
         """Who has the lines of this change by the agent now. None if they were not adopted."""

@@ -75,7 +75,7 @@ class ChosenTurns:
 
     def _is_by_agent(self, stored: Stored) -> bool:
         entry = stored.entry
-        if self._request.with_doubtful and entry.writer.is_doubtful:
+        if entry.writer.is_doubtful and (self._request.with_doubtful or self._adopted.was_given_to_agent(stored)):
             entry = replace(entry, writer=replace(entry.writer, doubt=""))
         is_own = turn_review.is_by(self.agent, entry) or stored.id in self._repairs
         if not is_own or self._request.spares(stored.entry.writer):

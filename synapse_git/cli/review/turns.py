@@ -122,7 +122,11 @@ def _shortened(prompt: str) -> str:
 
 def _files(summary: TurnSummary, is_undone: bool) -> str:
     """As many as fit."""
-    names = [repo_paths.show(file.path) for file in summary.files]
+    uncertain = {path for part in summary.parts for path in part.uncertain}
+    names = []
+    for file in summary.files:
+        name = repo_paths.show(file.path)
+        names.append(f"{name} (partly uncertain)" if file.path in uncertain else name)
     for part in summary.parts:
         names += map(repo_paths.show, part.not_kept)
         names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)

@@ -53,6 +53,10 @@ class UndoAdvice(NamedTuple):
         tied_to_turns = [place for place in tied if place.get("turns")]
         if turns and tied_to_turns:
             ways.append(self._with_later_turns(tied_to_turns, turns[0]))
+        if rewritten := [place for place in left if place["why"] == "written_again"]:
+            paths = self._files(rewritten)
+            command = self._undo_in(paths, self.writer)
+            ways.append(f"To undo the changes of all its turns in {output.listed(paths)}: {command}")
         ways.append("To undo only other files, name them: -- PATH")
         if any(place["line"] for place in tied):
             forced = self.typed.adding("--force")

@@ -156,3 +156,34 @@ def test_a_terminal_is_asked(box, clone, answer, stays):
     os.close(outer)
     assert b"docs/guide.md" in shown
     assert (undo.returncode, "MINE" in read(clone, "docs/guide.md")) == (0, stays)
+
+
+@pytest.mark.parametrize(
+    "first", ["git commit -m docs docs", "git checkout -- long", "synapse-git undo --dry-run --last"]
+)
+def test_a_command_before_the_build_does_not_make_your_save_the_agents(box, clone, first):
+    play(clone, f"{first}; go build", "echo MINE >>long")
+    box.done("synapse-git", "undo", "--last")
+    assert clone.shown() == ["+MINE", "+NOTES"]
+
+
+def test_what_you_give_to_the_agent_goes_with_its_turn(box, clone):
+    play(clone)
+    box.done("synapse-git", "adopt", "claude-1 or you", "--to", "claude-1")
+    box.done("synapse-git", "undo", "--last")
+    assert clone.shown() == ["+NOTES"]
+
+
+def test_dropping_the_commit_that_swept_it_up_needs_your_yes(clone):
+    play(clone)
+    clone.agent.run("git commit -qam wip")
+    clone.agent.run("git reset --hard HEAD~1", check=False)
+    assert "MINE" in read(clone, "docs/guide.md")
+
+
+def test_a_save_while_a_dev_server_runs_is_left(box, clone):
+    box.write("bin/serve", "#!/bin/sh\nsleep 8\n", cwd=box.home).chmod(0o755)
+    clone.turn(f"{box.home}/bin/serve >/dev/null 2>&1 &", "echo AGENT >>long")
+    clone.sh(SAVE)
+    box.done("synapse-git", "undo", "--last")
+    assert clone.shown() == ["+MINE", "+NOTES"]

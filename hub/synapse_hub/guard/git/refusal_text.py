@@ -11,7 +11,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
-from synapse_hub.guard.rules.advice import commit_lines, message, with_options
+from synapse_hub.guard.rules.advice import commit_lines, git_only_options, message, with_options
 from synapse_hub.guard.rules.facts import Place
 from synapse_hub.guard.shell.effects import CommitOptions
 from synapse_hub.guard.work.git_operation import Operation
@@ -130,6 +130,9 @@ def question(at_stake: str, change: Refused) -> str:
     """What the person is asked about a commit: what is at stake, and how the agent's part can go in without it."""
     if change.operation.way_out:
         return at_stake
+    if change.own_lines and (lacking := ", ".join(git_only_options(change.options))):
+        way_out = f"If you decline, the agent can commit its part as a new commit, without {lacking}"
+        return f"{at_stake}\n{way_out}:  {change.own_lines}"
     way = change.own_lines or _commit_without(change.others, change)
     return f"{at_stake}\nIf you decline, the agent can still commit its part:  {way}" if way else at_stake
 

@@ -147,5 +147,5 @@ def _files_of_others(agent: str, recorder: Recorder) -> dict[str, list[str]]:
 
 def _others(agent: str, writers: Iterable[Writer]) -> list[str]:
     """The other agents among ``writers``. The result of a merge is nobody's work."""
-    typists = names(writer for writer in writers if writer.how != "git")
+    typists = names(writer for writer in writers if writer.how != "git" and not writer.is_doubtful)
     return [name for name in typists if name and not agent_names.related(name, agent)]

@@ -13,12 +13,12 @@ from synapse_git.history.storage.store import Store, Stored
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.shell import programs
 
-_RESETTING_VERBS = ("checkout", "checkout-index", "clean", "read-tree", "reset", "restore", "switch")
+_RESETTING_VERBS = ("checkout", "checkout-index", "clean", "read-tree", "reset", "restore", "stash", "switch")
 
 
 def may_reset(intent: Intent) -> bool:
     """An edit or a script that rewrites the agent's own lines is no reset."""
-    verbs = set(map(programs.git_verb, intent.commands))
+    verbs = {programs.git_verb(command) for command in intent.commands if not programs.only_starts_branch(command)}
     writes_old_version = "show" in verbs and bool(intent.changes)
     return writes_old_version or not verbs.isdisjoint(_RESETTING_VERBS)
 
@@ -43,7 +43,10 @@ def notices(store: Store, agent: str, began: float, ended: float) -> list[str]:
 def _is_own_reset(stored: Stored, agent: str) -> bool:
     """A loss of others' work has its own report."""
     entry = stored.entry
-    if entry.victims or entry.ignored or entry.undone or entry.moved:
+    if entry.victims or entry.ignored or entry.undone or entry.writer.is_doubtful:
+        return False
+    is_removed_by_name = not entry.after.mode and entry.writer.how == "sure"
+    if entry.moved or is_removed_by_name:
         return False
     return bool(stored.status) and entry.removal and entry.writer.may_be(agent)
 
