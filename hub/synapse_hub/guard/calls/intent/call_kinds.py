@@ -47,10 +47,12 @@ def _restores(command: Command) -> bool:
     verb = programs.git_verb(command)
     if not verb:
         return False
-    operands = _after_verb(command).operands
+    given = _after_verb(command)
+    operands = given.operands
     if verb == "stash":
         return operands[:1] in (["pop"], ["apply"], ["branch"], ["show"], [None])
-    return any(word and word.removeprefix("refs/").startswith("stash") for word in operands)
+    revisions = [*operands, given.value("source", "s")]
+    return any(word and word.removeprefix("refs/").startswith("stash") for word in revisions)
 
 
 def _cannot_unstash(command: Command) -> bool:
