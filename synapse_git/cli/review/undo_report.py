@@ -107,7 +107,13 @@ def _result(context: Context, writer: str, file: Row) -> str:
 def _changes_of(context: Context, names: Sequence[str], what: str = "changes") -> str:
     """``your changes``, ``claude-2's and your changes``."""
     called = (work_access.called(context, name) for name in names)
-    return " and ".join("your" if name == YOU else f"{name}'s" for name in called) + f" {what}"
+    return " and ".join(map(_possessive, called)) + f" {what}"
+
+
+def _possessive(name: str) -> str:
+    if name.endswith(f" or {YOU}"):
+        return "the doubtful"
+    return "your" if name == YOU else f"{name}'s"
 
 
 def _why(context: Context, work: Work, writer: str, place: Row) -> str:
