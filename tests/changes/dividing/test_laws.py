@@ -100,7 +100,7 @@ def test_committing_all_writers_in_any_order_that_is_allowed_gives_the_file(box,
         if "Nothing was committed" in ended.err:
             assert (ended.code, day.head()) == (1, head)
             together = ended.err.rpartition("synapse-git ")[2].split()
-            day.repo.synapse(*together, "-m", "together")
+            day.repo.synapse(*together)
         else:
             assert ended.code == 0 or "nothing to commit" in ended.err, ended.err
         day.check(day.head())

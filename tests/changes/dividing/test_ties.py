@@ -202,7 +202,7 @@ def test_a_refusal_names_the_place_and_commands_that_work(box):
     assert "b.py:2" in box.synapse("diff", "bob").err
     refused = box.synapse("commit", "-m", "x", "--of", "cy")
     assert refused.code == 1 and "c.py:1: it uses gross" in refused.err
-    repo.synapse(*refused.err.rpartition("synapse-git ")[2].split(), "-m", "x")
+    repo.synapse(*refused.err.rpartition("synapse-git ")[2].split())
     assert repo.status() == []
 
 

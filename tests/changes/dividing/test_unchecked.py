@@ -67,7 +67,7 @@ def test_a_refused_undo_names_the_later_writers_in_an_order_that_works(box):
     repo = appended(box, ["ana", "bob", "cy"])
     repo.synapse("install")
     refused = box.synapse(*UNDO)
-    box.done("sh", "-c", refused.out.partition("first: ")[2].splitlines()[0])
+    box.done("sh", "-c", refused.out.partition("try again: ")[2].splitlines()[0])
     assert repo.read("a b.rb") == numbered() + "step_0\n"
 
 

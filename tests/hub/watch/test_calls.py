@@ -103,7 +103,7 @@ def test_a_background_job_writes_for_its_agent_until_it_has_ended(box, claude):
 
 def test_a_call_outlasts_a_hub_that_is_killed_in_its_midst(box, claude):
     box.write("mine", "by hand\n")
-    call = claude.begin("Bash", {"command": "./clean-up"})
+    call = claude.begin("Bash", {"command": "sh clean-up"})
     assert call.ok
     os.kill(box.hub_pid(), signal.SIGKILL)
     until(lambda: not box.hub_pid())
