@@ -64,11 +64,14 @@ def record(store: Store, path: str, base: str, before: Owned, after: Owned | Non
     earlier = _read(store, path)
     if not earlier and not any(owner.agents for owner in before.owners):
         return  # unknown lines are the person's anyway
-    hunks = _hunks(before.lines or (), (after and after.lines) or ())
+    remaining = after.lines if after else None
+    hunks = []
+    for hunk in _hunks(before.lines or (), remaining or ()):
+        # A rebase passes each commit through the files. Its lines stay with those who first committed them.
+        if typists := _typists(hunk.owners):
+            hunks.append(replace(hunk, owners=typists))
     whole = before.whole - after.whole if after else before.whole
-    # A rebase passes each commit through the files. Its lines stay with those who first committed them.
-    typed = (replace(hunk, owners=_typists(hunk.owners)) for hunk in hunks)
-    committed = Committed(time.time(), base, tuple(hunk for hunk in typed if hunk.owners), _typists(whole))
+    committed = Committed(time.time(), base, tuple(hunks), _typists(whole))
     if committed.owners:
         store.put_fact(_KIND, _key(path), msgspec.msgpack.encode([committed, *_within_limits(earlier)]))
 
