@@ -48,6 +48,7 @@ RELEASES = (
     "118ffdd",
     "782bbb8",
     "0980f65",
+    "4f08a2e",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
