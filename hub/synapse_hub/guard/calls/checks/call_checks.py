@@ -65,7 +65,8 @@ class CallChecks:
         scene = Scene(self._guard, run.author, run.home, run.checkouts, event.directory, synced_at)
         findings = self._edit_findings(scene, intent, event.arguments if synced_at else None)
         git_steps = []
-        for step in resolve.settled(intent.steps):
+        scene.steps = list(resolve.settled(intent.steps))
+        for step in scene.steps:
             is_known = any(not isinstance(effect, Unknown) for effect in step.effects)
             if is_known and step.is_git and step.directory and (here := scene.checkout(step.directory)):
                 self._after_commit.look(here)
