@@ -11,6 +11,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.isolation.prepare import missing
+from synapse_git.landing import inheritance
 from synapse_git.landing.model import activity, branches, results, state
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
@@ -83,7 +84,9 @@ class Lander:
         elif not is_named and (why := destination.why_only_by_name(branch)):
             outcome.status, outcome.failure = Status.SKIPPED, why
         else:
+            outcome.commits = inheritance.checked_commits(self._invocation, branch, main)
             destination.check_branch(branch)
+            inheritance.check_approved(self._invocation, branch, main, outcome.commits)
             with self._workplace(branch, people) as (checked_out, own_steps):
                 try:
                     self._land(checked_out, destination, own_steps, people, outcome)
@@ -109,7 +112,7 @@ class Lander:
         """``branch.commit`` is pinned: every round starts from it, and commits that arrive later do not land."""
         for _ in range(_MAX_ROUNDS):
             main, combined = destination.main(), branch.commit
-            outcome.notes = [*destination.notes]
+            outcome.notes = [*destination.notes, *inheritance.notes(outcome.commits, main)]
             method = self._choose_method(branch, main, destination, outcome)
             try:
                 with uninterrupted():

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing import order
+from synapse_git.landing import inheritance, order
 from synapse_git.landing.model import branches, own_commits, state
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
@@ -26,6 +26,10 @@ def plan(invocation: Invocation, chosen: Sequence[str], destinations: Destinatio
         outcomes = _of_chosen(invocation, [branches.pick(known, name) for name in chosen], destinations)
     else:
         outcomes = _of_all(invocation, known, destinations, predict=predict)
+    if predict:
+        for name, outcome in outcomes.items():
+            if outcome.status is Status.PLANNED:
+                _list_commits(invocation, known[name], destinations, outcome)
     names = [name for name, outcome in outcomes.items() if outcome.status is Status.PLANNED]
     ordered = []
     for into in dict.fromkeys(outcomes[name].into for name in names):
@@ -44,6 +48,16 @@ def plan(invocation: Invocation, chosen: Sequence[str], destinations: Destinatio
         ordered += in_order
     names = names if chosen else ordered
     return [outcomes[name] for name in dict.fromkeys([*names, *outcomes])]
+
+
+def _list_commits(invocation: Invocation, branch: Branch, destinations: Destinations, outcome: Outcome) -> None:
+    try:
+        main = destinations.plan(branch).main()
+        outcome.commits = inheritance.checked_commits(invocation, branch, main)
+    except NotLanded as failure:
+        outcome.status, outcome.failure = Status.FAILED, failure
+    else:
+        outcome.notes += inheritance.notes(outcome.commits, main)
 
 
 def _note_obstacles(

@@ -59,7 +59,9 @@ class BranchOrigins:
         log = self.log(ref)
         typed = reflogs.created_from(log)
         if typed in ("HEAD", "@"):
-            line = self._checked_out_at(log[-1], ref.removeprefix(LOCAL))
+            names = self.checked_out_at(log[-1], ref.removeprefix(LOCAL))
+            lines = {self._mainlines.of_typed(name) for name in names} - {None}
+            line = lines.pop() if len(lines) == 1 else None
         else:
             line = self._mainlines.of_typed(typed) if typed else None
         return (line, log[-1].commit) if line else None
@@ -96,8 +98,8 @@ class BranchOrigins:
         is_fetched = self._mainlines.remote_branch(FETCHED + typed.removeprefix(FETCHED)) is not None
         return is_fetched or bool(_UPSTREAM.fullmatch(typed))
 
-    def _checked_out_at(self, creation: RefMove, branch: str) -> Mainline | None:
-        """The long-lived branch that HEAD was on when ``branch`` was created from it.
+    def checked_out_at(self, creation: RefMove, branch: str) -> set[str]:
+        """The branches that HEAD may have been on when ``branch`` was created from it.
 
         ``git switch -c`` logs that. ``git worktree add -b`` does not say whose HEAD it took, so all are asked.
         """
@@ -112,12 +114,11 @@ class BranchOrigins:
                 switch = _SWITCH.match(move.message)
                 is_then = move.commit == creation.commit and abs(move.at - creation.at) <= 1
                 if switch and is_then and switch[2] == branch:
-                    return self._mainlines.of_typed(switch[1])
+                    return {switch[1]}
             candidates = [*_branches_at(self._logs[head], refs.branch(git_dir), creation)]
             is_unswitched = files.written_at(f"{git_dir}/HEAD") <= added_at < creation.at + 2
             names.update(candidates[:1] if is_unswitched and not refs.uses_reftable(git_dir) else candidates)
-        lines = {line for name in names if (line := self._mainlines.of_typed(name))}
-        return lines.pop() if len(lines) == 1 else None
+        return names
 
 
 def _is_ours(ref: str) -> bool:

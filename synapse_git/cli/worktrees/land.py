@@ -98,7 +98,7 @@ def land(
             invocation.reporter.outcome(outcome)
     else:
         request = permission.Request(everything, into is not None, by_pr)
-        checks.check_approved(invocation, request, [known[name] for name in chosen])
+        checks.check_approved(invocation, request, [known[name] for name in chosen], destinations)
         method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
         outcomes = turn.land_all(invocation, chosen, destinations, method, remove=remove)
     notes = remarks.on_all(invocation, base, outcomes)

@@ -14,8 +14,11 @@ from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.landing.model.invocation import Conflict, Invocation, Progress
 from synapse_git.landing.model.outcome import Outcome, Status
+from synapse_git.merging import inherited_commits
+from synapse_git.merging.inherited_commits import UnmergedCommit
 
 _PROGRESS_EVERY_S = 30.0
+_MAX_LISTED_COMMITS = 10
 
 
 def invocation(context: Context, *, by_pr: bool = False) -> Invocation:
@@ -78,6 +81,8 @@ class _Report:
             Status.SKIPPED: f"skipped {name}",
         }[outcome.status]
         lines = outcome.notes
+        if outcome.status in (Status.LANDED, Status.PUSHED, Status.PLANNED):
+            lines = [*_commit_lines(outcome.commits), *lines]
         if outcome.pull_request:
             lines = [*lines, f"{'opened' if outcome.opened else 'updated'} the pull request {outcome.pull_request}"]
         if outcome.set_aside:
@@ -116,6 +121,26 @@ class _Report:
                 draw("")
 
 
+def _commit_lines(commits: Sequence[UnmergedCommit]) -> Iterator[str]:
+    """List the inherited commits by their branch, and then the branch's own."""
+    for source, inherited in inherited_commits.by_source(commits).items():
+        for line in _first_commits(inherited):
+            yield f"{line}, inherited from {texts.said(source)}"
+    yield from _first_commits([commit for commit in commits if not commit.source])
+
+
+def _first_commits(commits: Sequence[UnmergedCommit]) -> Iterator[str]:
+    for commit in commits[:_MAX_LISTED_COMMITS]:
+        yield commit.shown
+    if len(commits) > _MAX_LISTED_COMMITS:
+        yield f"and {len(commits) - _MAX_LISTED_COMMITS} more"
+
+
+def _commit_document(commit: UnmergedCommit) -> dict[str, str | None]:
+    source = commit.source.short if commit.source else None
+    return {"commit": commit.id, "subject": commit.subject, "inherited_from": source}
+
+
 def _what_is_removed(outcome: Outcome) -> str:
     if not outcome.root:
         return "the branch"
@@ -129,6 +154,7 @@ def document(outcome: Outcome) -> dict[str, Any]:
         "worktree": repo_paths.to_wire(outcome.root) if outcome.root else None,
         "status": outcome.status,
         "commit": outcome.commit or None,
+        "commits": [*map(_commit_document, outcome.commits)],
         "tested": outcome.tested,
         "removed": outcome.removed,
         "set_aside": outcome.set_aside and outcome.set_aside.document(),

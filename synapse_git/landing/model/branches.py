@@ -13,7 +13,8 @@ from typing import NamedTuple
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import state
-from synapse_git.merging import merged_branches
+from synapse_git.merging import inherited_commits, merged_branches
+from synapse_git.merging.inherited_commits import UnmergedCommit
 from synapse_git.repo import checkout, git, reflogs, refs
 from synapse_git.repo.branch_refs import Ref
 from synapse_git.repo.checkout import Checkout
@@ -127,6 +128,11 @@ def of_ref(ref: Ref, known: Mapping[str, Branch]) -> Branch:
 def is_merged(here: Checkout, branch: Branch, main: Branch) -> bool:
     """Raises: CheckoutError."""
     return merged_branches.has_changes_of(here.common_dir, main.commit, branch.commit)
+
+
+def unmerged(here: Checkout, branch: Branch, main: Branch) -> list[UnmergedCommit]:
+    """The commits that would land, own and inherited, oldest first. Raises: CheckoutError."""
+    return inherited_commits.unmerged(here.common_dir, branch.ref, branch.commit, main.ref, main.commit)
 
 
 def count(here: Checkout, *revisions: str) -> int:

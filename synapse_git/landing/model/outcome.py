@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from synapse_git.landing.model.set_aside import Entry
+    from synapse_git.merging.inherited_commits import UnmergedCommit
 
 
 class Status(StrEnum):
@@ -61,6 +62,7 @@ class Outcome:
     ``pushed_to``: such as ``origin/one``. ``pull_request``: its URL. ``opened``: it is new.
     ``into``: the branch that it goes into, '' if that was not found out. ``set_aside``: what its removal has kept.
     ``is_inferred``: nobody has stated ``into``; it follows from the branch's history.
+    ``commits``: those that land, as they were before the rebase.
     """
 
     branch: str
@@ -74,6 +76,7 @@ class Outcome:
     opened: bool = False
     into: str = ""
     is_inferred: bool = False
+    commits: Sequence[UnmergedCommit] = ()
     set_aside: Entry | None = None
     failure: NotLanded | None = None
     notes: list[str] = field(default_factory=list)

@@ -14,23 +14,41 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import claims, permission
+from synapse_git.landing.stages.destination import Destinations
 from synapse_git.landing.stages.people import people_in, with_owners
 from synapse_git.repo import remotes, unseen_worktrees
 
 
-def check_approved(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch]) -> None:
-    """Raises Refused if an agent needs the user's yes and lacks it. A yes to another question does not count."""
-    caller, here = invocation.caller, invocation.checkout
-    if not agent_names.by_agent(caller.env) or permission.is_unrestricted(here):
+def is_restricted(invocation: Invocation) -> bool:
+    """Is this run by an agent that may need the user's yes?"""
+    is_agent = bool(agent_names.by_agent(invocation.caller.env))
+    return is_agent and not permission.is_unrestricted(invocation.checkout)
+
+
+def check_approved(
+    invocation: Invocation, request: permission.Request, chosen: Sequence[Branch], destinations: Destinations
+) -> None:
+    """Raises Refused if an agent needs the user's yes for this request, and lacks it."""
+    if not is_restricted(invocation):
         return
+    here = invocation.checkout
     reason = permission.against_request(here, request) or _against_branches(invocation, request, chosen)
-    if not reason:
-        return
-    if any(permission.AT_STAKE in answered for answered in pending_calls.yes_reasons(caller.hub, caller.agent)):
+    if reason:
+        inherited = permission.against_inherited(here, chosen, lambda branch: destinations.plan(branch).main())
+        require_yes(invocation, permission.joined([reason, inherited]), [permission.AT_STAKE])
+
+
+def require_yes(invocation: Invocation, reason: str, subjects: Sequence[str], other_way: str = "") -> None:
+    """Raises Refused unless the user has said yes to questions that had all the words in ``subjects``."""
+    caller = invocation.caller
+    answered = "\n".join(pending_calls.yes_reasons(caller.hub, caller.agent))
+    if all(subject in answered for subject in subjects):
         return
     how = pending_calls.refuse_running(caller.hub, caller.agent, permission.question("synapse-git land", reason))
     detail = f"this landing needs the user's yes: {reason}"
     fix = f"{how} They can also allow it permanently: git config synapse.land.agents allow"
+    if other_way:
+        fix += f"    {other_way}"
     raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
 

@@ -6,13 +6,19 @@ The guard applies this rule before the call runs. `land` applies it again, becau
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import makers
 from synapse_git.history.storage.store import Store
+from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.outcome import NotLanded
+from synapse_git.merging import inherited_commits
+from synapse_git.merging.inherited_commits import UnmergedCommit
 from synapse_git.repo import bases, checkout, git, guard_settings, settings
 from synapse_git.repo.bases import Why
 from synapse_git.repo.checkout import Checkout
@@ -78,6 +84,41 @@ def against_branches(here: Checkout, request: Request, chosen: Sequence[Branch],
         if others := _other_authors(here, request, branch, base.line, agent):
             return f"{branch.shown} has commits of {texts.few([texts.said(name) for name in others])}"
     return ""
+
+
+def needing_a_yes(commits: Sequence[UnmergedCommit]) -> list[UnmergedCommit]:
+    """The inherited commits that an agent may not land unasked."""
+    if any(commit.dropped_by for commit in commits):  # no yes would make that branch land
+        return []
+    return [commit for commit in commits if commit.source and not commit.is_of_base]
+
+
+def against_commits(branch: Branch, commits: Sequence[UnmergedCommit]) -> str:
+    """Why the unmerged ``commits`` of a branch need a yes; '' if they do not."""
+    reasons = []
+    for source, inherited in inherited_commits.by_source(needing_a_yes(commits)).items():
+        reasons.append(f"{branch.shown} {inherits_from(source)} {inherited_commits.named(inherited)}")
+    return joined(reasons)
+
+
+def inherits_from(source: str) -> str:
+    """The words that a question must have for its yes to cover the commits of the branch ``source``."""
+    return f"would bring along commits of {texts.said(source)}:"
+
+
+def against_inherited(here: Checkout, chosen: Sequence[Branch], base_of: Callable[[Branch], Branch]) -> str:
+    """Foresee `against_commits`, so that one question covers all. ``chosen``: empty for all worktrees."""
+    if not chosen:
+        chosen = [branch for branch in branches.read(here).values() if _is_linked_worktree(branch.root)]
+    reasons = []
+    for branch in chosen:
+        with suppress(NotLanded, CheckoutError):  # `land` checks again once it knows the base
+            reasons.append(against_commits(branch, branches.unmerged(here, branch, base_of(branch))))
+    return joined(reasons)
+
+
+def joined(reasons: Sequence[str]) -> str:
+    return "; ".join(filter(None, reasons))
 
 
 def question(command: str, reason: str) -> str:

@@ -33,11 +33,8 @@ def on_landed(
 
 def on_pushed(invocation: Invocation, candidate: Candidate, local_main: str, outcome: Outcome) -> Iterator[str]:
     """Raises: CheckoutError."""
-    here, branch, main = invocation.checkout, candidate.branch, candidate.main
+    branch, main = candidate.branch, candidate.main
     yield from _on_tests(invocation, branch, outcome)
-    unmerged = f"{main.commit}..{branch.commit}"
-    if along := branches.count(here, unmerged) - branches.count(here, unmerged, f"^refs/heads/{local_main}"):
-        yield f"it includes {texts.count(along, 'commit')} of {repo_paths.show(local_main)} that {main.shown} lacks"
     yield from _on_numbered_files(invocation, branch, main, candidate.changes)
 
 

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.landing import selection
+from synapse_git.landing.destinations import local_base
+from synapse_git.landing.destinations.remote_view import RemoteView
+from synapse_git.landing.destinations.routing import Router
 from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.stages import permission
 from synapse_git.repo import git, guard_settings, mainlines, remotes
 from synapse_git.repo.checkout import Checkout
@@ -22,13 +27,18 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
         return
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
     request = permission.Request(effect.everything, effect.into, by_pr)
-    if reason := permission.against_request(here, request) or _against_branches(
-        scene, here, directory, effect, request
-    ):
+    chosen = _chosen(here, directory, effect, request)
+    reasons = [permission.against_request(here, request) or _against_branches(scene, here, chosen, request)]
+    if (chosen or effect.everything) and not effect.into:
+        base_of = partial(_remote_base if by_pr else _local_base, here, "")
+        reasons.append(permission.against_inherited(here, chosen, base_of))
+    if reason := permission.joined(reasons):
         yield Landing(reason)
 
 
-def _against_branches(scene: Scene, here: Checkout, directory: str, effect: Lands, request: permission.Request) -> str:
+def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.Request) -> list[Branch]:
+    if effect.everything:
+        return []
     known = branches.read(here)
     try:
         lines = mainlines.read(here.common_dir)
@@ -37,8 +47,31 @@ def _against_branches(scene: Scene, here: Checkout, directory: str, effect: Land
         if not effect.names:
             chosen = [known[selection.own_branch(here, known, main)]]
     except (UsageError, CheckoutError):
-        return ""
+        return []
+    return chosen
 
+
+def _local_base(here: Checkout, into: str, branch: Branch) -> Branch:
+    """The branch that would move. Raises: NotLanded, CheckoutError."""
+    if not into:
+        into = mainlines.read(here.common_dir).required_local_main()
+        local_base.check(here.common_dir, branch, into)
+    return branches.current(here, into)
+
+
+def _remote_base(here: Checkout, into: str, branch: Branch) -> Branch:
+    """The base of the pull request, as last fetched. Raises: NotLanded, CheckoutError."""
+    named = None
+    if into:
+        named = remotes.parse(here.common_dir, into) or remotes.counterpart(here.common_dir, into)
+    if not remotes.names(here.common_dir) or (into and not named):
+        raise CheckoutError("the remote of the pull request is not known")
+    view = RemoteView(here.common_dir)
+    base = Router(here, branch, named, view).route().base
+    return Branch(base.short, view.fetch(base), "", "", base.ref)
+
+
+def _against_branches(scene: Scene, here: Checkout, chosen: Sequence[Branch], request: permission.Request) -> str:
     def works_in(root: str) -> bool:
         if scene.sessions.may_work(scene.agent, root):
             return True

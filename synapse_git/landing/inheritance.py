@@ -1,0 +1,89 @@
+"""What a landing does about inherited commits: it names them, needs a yes, or refuses them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.landing.destinations import push_target
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.landing.stages import checks, combine, permission
+from synapse_git.merging import inherited_commits
+from synapse_git.merging.inherited_commits import UnmergedCommit
+from synapse_git.repo.checkout import Checkout
+
+
+def checked_commits(invocation: Invocation, branch: Branch, main: Branch) -> list[UnmergedCommit]:
+    """List the commits that would land. Raises: NotLanded, CheckoutError."""
+    commits = branches.unmerged(invocation.checkout, branch, main)
+    _check_dropped(invocation, branch, main, commits)
+    return commits
+
+
+def check_approved(invocation: Invocation, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
+    """Raises Refused if an agent would land inherited commits without a yes to those."""
+    inherited = permission.needing_a_yes(commits)
+    if not inherited or not checks.is_restricted(invocation):
+        return
+    subjects = [permission.inherits_from(source) for source in inherited_commits.by_source(inherited)]
+    way = _way_without(invocation.checkout, branch, main, commits, inherited)
+    checks.require_yes(invocation, permission.against_commits(branch, commits), subjects, way)
+
+
+def notes(commits: Sequence[UnmergedCommit], main: Branch) -> Iterator[str]:
+    for source, inherited in inherited_commits.by_source(commits).items():
+        number = texts.count(len(inherited), "commit")
+        yield f"it includes {number} of {texts.said(source)} that {main.shown} lacks"
+
+
+def _check_dropped(invocation: Invocation, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
+    """Raises NotLanded if the landing would bring back what the remote's base has dropped."""
+    dropped = [commit for commit in commits if commit.dropped_by]
+    if not dropped:
+        return
+    number, remote = texts.count(len(dropped), "commit"), texts.said(dropped[0].dropped_by)
+    detail = f"it has inherited {number} that {remote} has since dropped: {inherited_commits.named(dropped)}"
+    fix = _way_without(invocation.checkout, branch, main, commits, dropped)
+    if agent_names.by_agent(invocation.caller.env):
+        fix += "    If that is meant to come back, ask the user"
+    else:
+        fix += f"    To publish it again, untested: {_push(invocation, branch, dropped[0].dropped_by)}"
+    raise NotLanded(Reason.BASE, detail, fix)
+
+
+def _push(invocation: Invocation, branch: Branch, base: str) -> str:
+    """The command that pushes the branch as it is. ``base``: such as ``origin/main``."""
+    common_dir = invocation.checkout.common_dir
+    target = push_target.on_remote(common_dir, branch.name, branch.name, base.partition("/")[0])
+    refspec = f"{branch.name}:refs/heads/{branch.name}"
+    if branch.is_detached:
+        refspec = f"{branch.commit[:12]}:refs/heads/change-{branch.commit[:7]}"
+    return f"git push {texts.shell(texts.without_credentials(target.remote))} {texts.shell(refspec)}"
+
+
+def _way_without(
+    here: Checkout,
+    branch: Branch,
+    main: Branch,
+    commits: Sequence[UnmergedCommit],
+    unwanted: Sequence[UnmergedCommit],
+) -> str:
+    """Advise the rebase that takes the ``unwanted`` ones out of the branch's ``commits``."""
+    below = {unwanted[-1].id}
+    for commit in reversed(commits):
+        if commit.id in below:
+            below.update(commit.parents)
+    cut_off = {commit.id for commit in commits if commit.id in below}
+    if cut_off == {commit.id for commit in unwanted}:
+        advice = "To leave that out"
+        command = f"git rebase --onto {texts.shell(main.name)} {unwanted[-1].id[:12]}"
+    else:  # no single cut separates them from the branch's own
+        advice = "To leave that out, drop it in"
+        command = f"git rebase -i {texts.shell_operand(main.name)}"
+    if branch.root:
+        return f"{advice}: {combine.in_its_worktree(here, branch, command)}"
+    return f"{advice}: git switch {texts.shell_operand(branch.name)} && {command}"

@@ -1,0 +1,181 @@
+"""Tell a branch's own unmerged commits from those that it has inherited from another branch.
+
+A commit is inherited if another branch had it when this one was created from that branch or
+rebased onto it, and still has it. Without such evidence in the reflogs, it is the branch's own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import texts
+from synapse_git.merging import merged_branches
+from synapse_git.repo import bases, branch_starts, git, reflogs
+from synapse_git.repo.branch_refs import FETCHED, Ref
+from synapse_git.repo.branch_starts import BranchStarts
+from synapse_git.repo.mainlines import Mainline
+
+_MAX_FORMER_TIPS = 1000
+_MAX_NAMED = 3
+
+
+class UnmergedCommit(NamedTuple):
+    """``authored``: the author's address and the date.
+
+    ``source``: the branch that it is inherited from, None for an own commit.
+    ``is_of_base``: that is the remote's side of a local base, or the local side of the remote's main.
+    ``dropped_by``: the remote's base, such as ``origin/main``, if that once had it. Otherwise ''.
+    """
+
+    id: str
+    parents: tuple[str, ...]
+    authored: str
+    subject: str
+    source: Ref | None = None
+    is_of_base: bool = False
+    dropped_by: str = ""
+
+    @property
+    def identity(self) -> tuple[str, str]:
+        """What a rebase keeps of it."""
+        return self.authored, self.subject
+
+    @property
+    def shown(self) -> str:
+        return f'{self.id[:7]} "{texts.said(self.subject, most=72)}"'
+
+
+def unmerged(common_dir: str, ref: str, tip: str, base_ref: str, base: str) -> list[UnmergedCommit]:
+    """List the commits of the branch ``ref`` at ``tip`` that ``base_ref`` at ``base`` lacks.
+
+    The oldest comes first. Refs are full names, or `reflogs.head_ref` for a detached worktree.
+    Raises: CheckoutError.
+    """
+    last = merged_branches.merged_part(common_dir, tip, base).last
+    if last in ("", tip):
+        return []
+    commits = _listed(common_dir, tip, f"^{base}", f"^{last}")
+    known = bases.read(common_dir)
+    starts = BranchStarts(known, ref)
+    if all(commit.id in starts.made for commit in commits):
+        return commits
+    line = known.mainlines.of_ref(base_ref)
+    other_side = _other_side(line, base_ref)
+    remote = known.mainlines.refs.get(base_ref) if base_ref.startswith(FETCHED) else other_side
+    search = _Search(common_dir, starts, base, commits)
+    sources = search.sources(other_side)
+    dropped = search.dropped(remote, tip) if remote else set()
+    for index, commit in enumerate(commits):
+        if remote and commit.id in dropped:
+            commits[index] = commit._replace(source=remote, dropped_by=remote.short)
+        elif source := sources.get(commit.id):
+            commits[index] = commit._replace(source=source, is_of_base=source == other_side)
+    return commits
+
+
+def by_source(commits: Sequence[UnmergedCommit]) -> dict[str, list[UnmergedCommit]]:
+    """Group the inherited commits by the short name of their branch."""
+    groups: dict[str, list[UnmergedCommit]] = {}
+    for commit in commits:
+        if commit.source:
+            groups.setdefault(commit.source.short, []).append(commit)
+    return groups
+
+
+def named(commits: Sequence[UnmergedCommit]) -> str:
+    return texts.few([commit.shown for commit in commits], _MAX_NAMED)
+
+
+def _other_side(line: Mainline | None, base_ref: str) -> Ref | None:
+    if line is None:
+        return None
+    if not base_ref.startswith(FETCHED):
+        return line.remote
+    return line.local if line.is_main else None
+
+
+class _Search:
+    """Finds where the unmerged commits come from that were not made on the branch."""
+
+    def __init__(self, common_dir: str, starts: BranchStarts, base: str, commits: Sequence[UnmergedCommit]) -> None:
+        self._common_dir = common_dir
+        self._starts = starts
+        self._base = base
+        self._ids = {commit.id for commit in commits}
+        self._made = set()
+        if starts.made:
+            self._made = {commit.identity for commit in _listed(common_dir, "--no-walk", *starts.made)}
+        self._open = [commit for commit in commits if commit.id not in starts.made]
+        self._unmerged_by_tip: dict[str, list[UnmergedCommit]] = {base: []}
+
+    def sources(self, other_side: Ref | None) -> dict[str, Ref]:
+        """The branch of each inherited commit, by id. ``other_side`` of the base goes first."""
+        found: dict[str, Ref] = {}
+        if other_side:
+            found = dict.fromkeys(self._ours(self._unmerged(other_side.commit)), other_side)
+        for start in self._starts.starts():
+            brought = self._unmerged(start.commit)
+            unexplained = self._ours(brought) - found.keys()
+            if not unexplained:
+                continue
+            for parent in self._starts.parents(start, _oldest(brought)):
+                had = self._ours(self._unmerged(parent.had))
+                has = self._ours(self._unmerged(parent.ref.commit))
+                for commit in unexplained & had & has:
+                    found.setdefault(commit, parent.ref)
+        return found
+
+    def dropped(self, remote: Ref, tip: str) -> set[str]:
+        """The ids of the commits that ``remote`` once had, and no longer has."""
+        former = {*self._former_tips(remote)} - {"", remote.commit}
+        if not former:
+            return set()
+        gone = _listed(self._common_dir, *former, f"^{remote.commit}")
+        found = self._ours(gone)
+        # A rebase may have edited the unwanted part out. Such a copy is the branch's own.
+        edited = found - {commit.id for commit in gone}
+        copies = {commit.identity for commit in self._open if commit.id in edited}
+        for commit in gone:
+            if commit.identity in copies:
+                sides = ("--cherry-pick", "--left-only", f"{tip}...{commit.id}")
+                edited &= {*git.output(self._common_dir, "rev-list", *sides, "--").split()}
+        return found - edited
+
+    def _former_tips(self, remote: Ref) -> Iterator[str]:
+        log = reflogs.of(self._common_dir, remote.name)
+        for move in log[:_MAX_FORMER_TIPS]:
+            yield move.commit
+        yield branch_starts.before_reflog(self._common_dir, remote.name, log)
+        for start in self._starts.starts():  # the remote's reflog may have expired
+            if start.typed in (remote.short, remote.name):
+                yield start.commit
+
+    def _ours(self, theirs: Sequence[UnmergedCommit]) -> set[str]:
+        """The ids of the open commits that are among ``theirs``, also after a rebase of either side."""
+        ids = {commit.id for commit in theirs}
+        copied = {commit.identity for commit in theirs if commit.id not in self._ids} - self._made
+        return {commit.id for commit in self._open if commit.id in ids or commit.identity in copied}
+
+    def _unmerged(self, tip: str) -> list[UnmergedCommit]:
+        if tip not in self._unmerged_by_tip:
+            self._unmerged_by_tip[tip] = _listed(self._common_dir, tip, f"^{self._base}")
+        return self._unmerged_by_tip[tip]
+
+
+def _oldest(commits: Sequence[UnmergedCommit]) -> list[str]:
+    """The ids of those that have no parent among ``commits``."""
+    ids = {commit.id for commit in commits}
+    return [commit.id for commit in commits if ids.isdisjoint(commit.parents)]
+
+
+def _listed(common_dir: str, *revisions: str) -> list[UnmergedCommit]:
+    options = ("--reverse", "--topo-order", "--ignore-missing", "--no-commit-header")
+    form = "--format=%H %P%x00%ae %at%x00%s"
+    commits = []
+    for row in git.output(common_dir, "rev-list", *options, form, *revisions, "--").split("\n"):
+        if row:
+            ids, authored, subject = row.split("\0", 2)
+            commit, *parents = ids.split()
+            commits.append(UnmergedCommit(commit, tuple(parents), authored, subject))
+    return commits

@@ -1,0 +1,212 @@
+"""Find the branches that a branch was created from or rebased onto, by the reflogs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+from synapse_git.repo import checkout, git, reflogs
+from synapse_git.repo.bases import Bases
+from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
+from synapse_git.repo.reflogs import RefMove
+
+_REBASE_START = re.compile(r"[^:]*\(start\): checkout (.+)")
+_REBASE_END = re.compile(r"[^:]*\(finish\): \S+ onto ([0-9a-f]+)")
+_RECREATED = re.compile(r"branch: Reset to (.+)")
+_RESET = re.compile(r"reset: moving to (.+)")
+_SWITCH = re.compile(r"checkout: moving from \S+ to (.+)")
+_COPIED = re.compile(r"Branch: copied (\S+) to \S+")
+# A revision that names no branch. A branch may still have such a name.
+_NAMELESS = re.compile(r"|@|[A-Z_]*HEAD|[0-9a-f]{4,}")
+_OWN_HISTORY = ("HEAD", "@~", "@^")
+_PUSHED = "update by push"
+_MAX_SEARCHED_BRANCHES = 20
+
+
+class Start(NamedTuple):
+    """The branch was put on ``commit``. ``at``: Unix seconds. ``typed``: the revision, if logged."""
+
+    commit: str
+    at: int
+    typed: str = ""
+
+
+class Parent(NamedTuple):
+    """Another branch, as it is now. ``had``: a commit that it had at the `Start`."""
+
+    ref: Ref
+    had: str
+
+
+class BranchStarts:
+    """``ref``: a full name, or `reflogs.head_ref` if detached. Methods may raise `CheckoutError`."""
+
+    def __init__(self, known: Bases, ref: str) -> None:
+        self._lines = known.mainlines
+        self._origins = known.origins
+        self._common_dir = known.mainlines.common_dir
+        self._ref = ref
+        self._name = known.mainlines.name_of(ref)
+
+    @cached_property
+    def log(self) -> list[RefMove]:
+        """The branch's reflog, newest first, since it became a branch of its own."""
+        moves = []
+        for move in reflogs.of(self._common_dir, self._ref):
+            moves.append(move)
+            if _COPIED.match(move.message) or _SWITCH.match(move.message):
+                break
+        return moves
+
+    @cached_property
+    def made(self) -> set[str]:
+        """The commits that were made on the branch. A rebase only copies commits."""
+        return {move.commit for move in self.log if move.is_new_commit and not move.rebased_onto}
+
+    def starts(self) -> Iterator[Start]:
+        """Oldest first."""
+        if not self.log:
+            return
+        first = self.log[-1]
+        if typed := reflogs.created_from(self.log):
+            yield Start(first.commit, first.at, typed)
+        elif not self._name and not first.message:  # `git worktree add --detach`
+            yield Start(first.commit, first.at)
+        for move in reversed(self.log):
+            if start := self._start_by(move):
+                yield start
+
+    def parents(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
+        """The existing branches on which ``start`` has put this one, the likeliest first.
+
+        If Git logged no name, these are the branches that then had one of the commits ``oldest``.
+        """
+        names = self._names(start)
+        if not names:
+            return self._search(start, oldest)
+        found = []
+        for name in names:
+            found += self._existing(name)
+        return [Parent(ref, start.commit) for ref in found if not self._is_itself(ref)]
+
+    def _start_by(self, move: RefMove) -> Start | None:
+        if rebase := _REBASE_END.match(move.message):
+            typed = self._typed_for_rebase(rebase[1], move.at)
+            return None if typed.startswith(_OWN_HISTORY) else Start(rebase[1], move.at, typed)
+        for pattern in (_REBASE_START, _RECREATED, _SWITCH, _COPIED):
+            if jump := pattern.match(move.message):
+                return Start(move.commit, move.at, jump[1])
+        reset = _RESET.match(move.message)
+        if reset and self._resolve(reset[1]):  # the same as `git switch -C`
+            return Start(move.commit, move.at, reset[1])
+        return None
+
+    def _names(self, start: Start) -> list[str]:
+        """The names of the branches that ``start`` was taken from; empty if none was logged."""
+        typed = [start.typed]
+        if start.typed in ("HEAD", "@") and self._name:
+            moment = self.log[-1]._replace(commit=start.commit, at=start.at)
+            typed = sorted(self._origins.checked_out_at(moment, self._name) - {self._name})
+        names = []
+        for revision in typed:
+            name = re.split(r"[~^]|@\{", revision)[0]
+            if self._resolve(name) or not self._is_nameless(name):
+                names.append(name)
+        return names
+
+    def _is_nameless(self, revision: str) -> bool:
+        """Is this an id, a tag or the like, and not the name of a deleted branch?"""
+        return bool(_NAMELESS.fullmatch(revision) or git.commit_id(self._common_dir, revision))
+
+    def _typed_for_rebase(self, onto: str, ended_at: int) -> str:
+        """Only the reflog of HEAD has the revision that was given to `git rebase`."""
+        for move in self._moves_of_heads:
+            rebase = _REBASE_START.match(move.message)
+            if rebase and move.commit == onto and move.at <= ended_at:
+                return rebase[1]
+        return ""
+
+    @cached_property
+    def _moves_of_heads(self) -> list[RefMove]:
+        """Of all worktrees, newest first."""
+        git_dirs = checkout.every(self._common_dir)
+        heads = [reflogs.head_ref(self._common_dir, git_dir) for git_dir in git_dirs]
+        moves = []
+        for log in reflogs.read(self._common_dir, heads).values():
+            moves += log
+        return sorted(moves, key=lambda move: -move.at)
+
+    def _resolve(self, name: str) -> Ref | None:
+        for full in (name, f"refs/{name}", LOCAL + name, FETCHED + name, f"{FETCHED}{name}/HEAD"):
+            if ref := self._lines.refs.get(full):
+                return self._lines.refs.get(ref.leads_to, ref)
+        return None
+
+    def _existing(self, name: str) -> list[Ref]:
+        """The branch that was called ``name``: itself, else under its new name, else on a remote."""
+        if ref := self._resolve(name):
+            return [ref]
+        local = [ref for ref in self._lines.refs if ref.startswith(LOCAL)]
+        self._origins.preload(local)
+        renamed = f"Branch: renamed {LOCAL}{name} to "
+        for full in local:
+            if any(move.message.startswith(renamed) for move in self._origins.log(full)):
+                return [self._lines.refs[full]]
+        return [ref for ref in self._lines.refs.values() if self._lines.name_of(ref.name) == name]
+
+    def _is_itself(self, ref: Ref) -> bool:
+        """Is ``ref`` this branch or its pushed copy, which may have another name?"""
+        name = self._lines.name_of(ref.name)
+        if name == self._name:
+            return True
+        if LOCAL + name in self._lines.refs or self._lines.is_long_lived(name):
+            return False
+        log = reflogs.of(self._common_dir, ref.name)
+        return any(move.message == _PUSHED and move.commit in self.made for move in log)
+
+    def _search(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
+        filters = [f"--contains={commit}" for commit in oldest]
+        listing = ("for-each-ref", "--format=%(refname)", *filters, LOCAL, FETCHED)
+        holders = git.output(self._common_dir, *listing).split("\n")
+        holders = [name for name in holders if name in self._lines.refs and name != self._ref]
+        logs = reflogs.read(self._common_dir, holders)
+        candidates = []
+        for name in holders:
+            ref = self._lines.refs[name]
+            if not ref.leads_to and (had := self._tip_at(ref, logs[name], start)):
+                candidates.append(Parent(ref, had))
+
+        def rank(parent: Parent) -> tuple[bool, bool]:
+            return parent.had != start.commit, self._lines.of_ref(parent.ref.name) is None
+
+        found = []
+        for parent in sorted(candidates, key=rank)[:_MAX_SEARCHED_BRANCHES]:
+            if not self._is_itself(parent.ref):
+                found.append(parent)
+            elif parent.had == start.commit:  # as after `git pull --rebase`
+                return []
+        return found
+
+    def _tip_at(self, ref: Ref, log: Sequence[RefMove], start: Start) -> str:
+        """Where ``ref`` was at the time of ``start``; '' if it is not known to have existed."""
+        for move in log:
+            # A reflog has whole seconds. A backup or a push in that second may have come after.
+            may_be_later = move.message.startswith((reflogs.CREATED, reflogs.SPLIT, _PUSHED))
+            if move.at < start.at or (move.at == start.at and not may_be_later):
+                return move.commit
+        if not ref.name.startswith(FETCHED):
+            return ""
+        return before_reflog(self._common_dir, ref.name, log)
+
+
+def before_reflog(common_dir: str, ref: str, log: Sequence[RefMove]) -> str:
+    """Where ``ref`` was before the first entry of its reflog ``log``; '' if that entry created it.
+
+    `git clone` writes no entry for the remote's branches. Raises: CheckoutError.
+    """
+    if not log:
+        return git.commit_id(common_dir, ref)
+    commit = git.commit_id(common_dir, f"{ref}@{{{len(log)}}}")
+    return "" if commit == log[-1].commit else commit
