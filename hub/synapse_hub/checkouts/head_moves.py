@@ -18,6 +18,7 @@ _COMMITTING = ("commit", "cherry-pick", "revert", "am", "rebase", "merge", "pull
 _MOVING_STEPS = ("start", "finish", "abort", "reset")
 # How much of a reflog in reftable is read at a time.
 _WINDOW_ENTRIES = 200
+_LAST_ENTRIES = 25
 
 
 class Action(NamedTuple):
@@ -122,17 +123,28 @@ class HeadMoves:
         return moves
 
 
-def last_move(git_dir: str) -> Move | None:
-    """The newest entry of HEAD's reflog, if there is one. With reftable, Git is asked. Raises: CheckoutError."""
+def last_moves(git_dir: str) -> list[Move]:
+    """About the last 25 entries of HEAD's reflog, oldest first. Raises: CheckoutError.
+
+    With reftable, Git is asked, and `Move.at` is the entry's Unix time.
+    """
     if refs.uses_reftable(git_dir):
-        log = refs.head_log(git_dir, 2)
-        return Move(log[1].commit if log[1:] else _NONE, log[0].commit, log[0].message) if log else None
+        moves, old = [], _NONE
+        for entry in reversed(refs.head_log(git_dir, _LAST_ENTRIES)):
+            moves.append(Move(old, entry.commit, entry.message, entry.at))
+            old = entry.commit
+        return moves
     try:
         with open(git_dir + "/logs/HEAD", "rb") as file:
             start = file.seek(max(0, os.fstat(file.fileno()).st_size - 4096))
-            moves = _parsed(file.read(), start)
+            return _parsed(file.read(), start)
     except OSError:
-        return None
+        return []
+
+
+def last_move(git_dir: str) -> Move | None:
+    """The newest entry of HEAD's reflog, if there is one. Raises: CheckoutError."""
+    moves = last_moves(git_dir)
     return moves[-1] if moves else None
 
 

@@ -13,6 +13,7 @@ from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
+from synapse_hub.checkouts.reset_reverts import ResetReverts
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.checks import Action, Problem, ProposedChange, by_policy
 from synapse_hub.guard.claims.guard_log import GuardLog
@@ -40,6 +41,7 @@ class Staged(NamedTuple):
     ``work``: whose work is in it, if an agent with tool hooks commits. ``giving_way``: the files, as claims spell
     them, that another agent holds while this one has lines in them too. There the rules decide alone.
     ``options``: those of a foreseen commit; None if Git runs already.
+    ``revert``: the refusal, if it takes out what a reset has brought in.
     """
 
     index_file: str = ""
@@ -47,6 +49,7 @@ class Staged(NamedTuple):
     work: Commit = Commit(())
     giving_way: Collection[str] = ()
     options: CommitOptions | None = None
+    revert: str = ""
 
 
 _NO_COMMIT = Staged()
@@ -56,6 +59,7 @@ class ChangeChecks:
     """Checks return remarks for the author. They raise `Objection` to refuse, and `SynapseError` if they fail."""
 
     def __init__(self, guard: Guard, guard_log: GuardLog) -> None:
+        self.resets = ResetReverts()
         self._guard = guard
         self._log = guard_log
         self._overridden: dict[tuple[int, object], set[str]] = {}
@@ -72,8 +76,9 @@ class ChangeChecks:
         root: str,
         approval: Approval,
         options: CommitOptions | None = None,
+        revert: str = "",
     ) -> tuple[list[str], Changed]:
-        """Also returns what the commit changes. ``root``, ``options``: see `Staged`."""
+        """Also returns what the commit changes. ``root``, ``options``, ``revert``: see `Staged`."""
         env = hook.git_env()
         index = env.setdefault("GIT_INDEX_FILE", here.git_dir + "/index")
         heads = git_operation.merged_heads(here.git_dir)
@@ -83,7 +88,7 @@ class ChangeChecks:
         scene = self._guard.scene(author, here) if self.has_tool_hooks(author) else None
         work = commit_lookups.committed(scene, here, changed.paths, env) if scene else Commit(())
         giving_way = self._giving_way(author.name, here, changed.paths) if scene else ()
-        remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way, options))
+        remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way, options, revert))
         if doubtful := [file.path for file in work.files if file.doubtful]:
             remarks.append(f"This commit includes changes in {stakes.paths(doubtful)} that may be the user's edits.")
         if scene:
@@ -102,10 +107,15 @@ class ChangeChecks:
     ) -> list[str]:
         paths, reason = change.changed.paths, override_reason(hook.env)
         process = hook.pid, processes.look_up(hook.pid) if reason else None
-        if not paths or (reason and self._overridden.get(process, set()).issuperset(paths)):
+        is_overridden = reason and self._overridden.get(process, set()).issuperset(paths)
+        if is_overridden or not (paths or staged.revert):
             return []
-        others = [*kept_out(staged.work)]
+        owners = kept_out(staged.work)
+        others = [*owners]
         problem, remarks, unchecked = self._guard.claims.judge_change(change, staged.giving_way)
+        is_conflict = (problem and not unchecked) or any(owner.kind == "agent" for owner in owners.values())
+        if staged.revert and not is_conflict:
+            raise Objection(staged.revert)
         if not problem and not others:
             return remarks
         if reason:

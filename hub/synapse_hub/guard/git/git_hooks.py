@@ -87,20 +87,31 @@ class GitHooks:
         root = call.directory if call.env.get("GIT_PREFIX") else ""
         self._check_index(call, here)
         self._earlier_work.check(call, author, here)
+        revert, warnings = self._check_resets(call, author, here)
         if (
             guard_settings.of(here).unclaimed == "allow"
             and author.person
             and not self._guard.claims.anybody_else(author, here)
         ):
             self._after_commit.expect(here, author)
-            return []
+            return warnings
         if self._checks.has_tool_hooks(author):
             self._on_agents_commit(author.name, call.pid)
         action = Action.MERGE if git_operation.merged_heads(here.git_dir) else Action.COMMIT
         with self._refusals_logged(author, here, action) as approval:
-            told, changed = self._checks.check_commit(call, author, here, root, approval)
+            told, changed = self._checks.check_commit(call, author, here, root, approval, revert=revert)
         self._after_commit.expect(here, author, changed.shared)
-        return told
+        return told + warnings
+
+    def _check_resets(self, call: HookCall, author: Author, here: Checkout) -> tuple[str, list[str]]:
+        """If the commit takes out what a reset has brought in: the refusal for an agent, or else a warning."""
+        env = {"GIT_INDEX_FILE": f"{here.git_dir}/index"} | call.git_env()
+        reverted = self._checks.resets.find(here, env)
+        if not reverted or git_operation.under_way(here.git_dir, "", call.pid).way_out:
+            return "", []
+        if author.person or override_reason(call.env):
+            return "", [refusal_text.of_revert(reverted, here.root, is_refused=False)]
+        return refusal_text.of_revert(reverted, here.root, is_refused=True), []
 
     def _check_index(self, call: HookCall, here: Checkout) -> None:
         """Refuse anybody's commit that reverts another only because the index is stale. Raises: Objection."""

@@ -11,6 +11,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
+from synapse_hub.checkouts.reset_reverts import Reverted
 from synapse_hub.guard.rules.advice import commit_lines, git_only_options, message, with_options
 from synapse_hub.guard.rules.facts import Place
 from synapse_hub.guard.shell.effects import CommitOptions
@@ -124,6 +125,18 @@ def _way_on(others: Sequence[str], held: Collection[str], change: Refused) -> li
         refresh = named.replace(" add -- ", " add --refresh -- ", 1)
         every = f"{refresh}; {git_commit(_git(change), change.options)}"  # only what is staged
     return [f"If you were asked to commit it too, name it:  {every}"] if change.nameable else []
+
+
+def of_revert(reverted: Reverted, root: str, *, is_refused: bool) -> str:
+    """Say what a commit after a reset takes out, and how to squash without that."""
+    files = texts.few([*map(repo_paths.show, reverted.paths)], _MOST)
+    changes = f"changes that the reset to {texts.said(reverted.target)} brought in: {files}"
+    reset = f"git -C {texts.shell(root)} reset --soft {reverted.merge_base}"
+    way = f"To squash only this branch's work, reset to the merge base and then commit again:  {reset}"
+    if not is_refused:
+        return f"warning: this commit takes out {changes}\n{way}"
+    by_user = "If the user wants them taken out, they can make this commit themselves."
+    return f"commit refused: it would take out {changes}\n{way}\n{by_user}"
 
 
 def question(at_stake: str, change: Refused) -> str:

@@ -26,7 +26,7 @@ from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_states
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, at_stake, decide
 from synapse_hub.guard.rules.enforcement import enforce
-from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss
+from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss, Rewind
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.effects import Discards, TakesStash, Unknown, Writes
@@ -71,7 +71,9 @@ class CallChecks:
             if is_known and step.is_git and step.directory and (here := scene.checkout(step.directory)):
                 self._after_commit.look(here)
                 git_steps.append((here, step))
-            findings += lookup.findings(scene, step)
+            for finding in lookup.findings(scene, step):
+                if not (isinstance(finding.fact, Rewind) and self._commits.takes_back_reset(scene, step)):
+                    findings.append(finding)
         try:
             kept_edits = self._judge(scene, intent, findings, git_steps, approval, hookless=run.hookless)
         except Objection as objection:

@@ -15,17 +15,22 @@ from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.records.staging_notes import GitSteps
 from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.rules.facts import OWN
 from synapse_hub.guard.rules.own_commands import ADOPT
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.effects import (
+    EVERYTHING,
     Cleans,
     Commits,
     Discards,
     Effect,
     GivesUp,
+    MovesHead,
     Removes,
+    Rewinds,
     Stages,
     Step,
     Unstages,
@@ -41,6 +46,8 @@ class ForeseenCommits:
 
     def check(self, scene: Scene, steps: GitSteps, approval: Approval, *, hookless: bool) -> None:
         """``hookless``: no hook of Git will ask again. Raises: Objection."""
+        for here in filter(None, {scene.home, *dict(steps)}):
+            self._checks.resets.drop_clean_files(here)
         since_commit: dict[str, list[Step]] = {}
         committed = set[str]()
         for here, step in steps:
@@ -49,18 +56,35 @@ class ForeseenCommits:
             commit = next((effect for effect in step.effects if isinstance(effect, Commits)), None)
             if not commit:
                 continue
-            if hookless or (here.root not in committed and _is_worth_it(scene, here, leading)):
+            has_moved = here.root in committed or any(self.takes_back_reset(scene, done) for done in leading[:-1])
+            if hookless or (not has_moved and _is_worth_it(scene, here, leading)):
                 from_head = commit.only or here.root in committed
-                paths = self._check(scene, here, [step] if commit.only else leading, approval, from_head=from_head)
+                staging = [step] if commit.only else leading
+                parent = _parent(leading, from_head=from_head)
+                paths = self._check(scene, here, staging, approval, parent, from_head=from_head)
                 if hookless:
                     self._after_commit.expect(here, scene.author, paths)
             committed.add(here.root)
             del since_commit[here.root]
 
+    def takes_back_reset(self, scene: Scene, step: Step) -> bool:
+        """Does ``step`` only leave the other branch's commits that a soft or mixed reset has just moved HEAD to?
+
+        Until then, the changes that the files lack count as the person's edits.
+        """
+        for effect in step.effects:
+            if not isinstance(effect, Rewinds) or effect.with_content or step.name != "git reset":
+                continue
+            here = scene.checkout(step.directory)
+            if here and (tip := self._checks.resets.taken_back_by(here, effect.to)):
+                made_since = git.output(here.root, "rev-list", f"{tip}..HEAD", "--").split()
+                return all(scene.maker(here, "commit", commit) == OWN for commit in made_since)
+        return False
+
     def _check(
-        self, scene: Scene, here: Checkout, steps: Sequence[Step], approval: Approval, *, from_head: bool
+        self, scene: Scene, here: Checkout, steps: Sequence[Step], approval: Approval, parent: str, *, from_head: bool
     ) -> list[str]:
-        """Returns the files that the commit will change."""
+        """Returns the files that the commit will change. ``parent``: see `_parent`."""
         effects = [(step.directory, effect) for step in steps for effect in step.effects]
         stages = any(isinstance(effect, Stages) for _, effect in effects)
         # Named as Git names the index of such a commit, since the advice in a refusal depends on that.
@@ -78,8 +102,29 @@ class ForeseenCommits:
             hook = HookCall("prepare-commit-msg", (), os.getpid(), here.root, {"GIT_INDEX_FILE": index}, b"")
             root = "" if scene.place(here).is_current else here.root
             commit = next(effect for effect in steps[-1].effects if isinstance(effect, Commits))
-            _, changed = self._checks.check_commit(hook, scene.author, here, root, approval, commit.options)
+            revert = ""
+            if parent and (reverted := self._checks.resets.find(here, hook.git_env(), parent)):
+                revert = refusal_text.of_revert(reverted, here.root, is_refused=True)
+            _, changed = self._checks.check_commit(hook, scene.author, here, root, approval, commit.options, revert)
         return changed.shared
+
+
+def _parent(steps: Sequence[Step], *, from_head: bool) -> str:
+    """The revision on which the last step commits; '' if the copy of the index cannot be compared with it."""
+    parent, has_old_head = "HEAD", from_head
+    for step in steps:
+        for effect in step.effects:
+            match effect:
+                case Rewinds(with_content=True) | MovesHead() | Discards() | GivesUp():
+                    return ""
+                case Rewinds(target) if step is not steps[-1]:
+                    parent = target
+                case Unstages():
+                    has_old_head = True
+                case Stages(pathspecs) if pathspecs in (EVERYTHING, (".",)):
+                    has_old_head = False
+    # The copy takes unstaged files from the present HEAD, not from the target of the line's reset.
+    return "" if has_old_head and parent != "HEAD" else parent
 
 
 def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:

@@ -1,0 +1,80 @@
+"""Read and restore single entries of a checkout's index. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.repo import git, uncommitted
+from synapse_git.repo.git_objects import TreeEntry
+
+ABSENT = ""
+INTENT_TO_ADD = "intent to add"
+UNMERGED = "unmerged"
+
+
+class FileEntries(NamedTuple):
+    """What HEAD and the index have of a file: ``MODE ID``, or one of the constants above."""
+
+    head: str
+    index: str
+
+
+def read(root: str, paths: Collection[str], env: Mapping[str, str]) -> dict[str, TreeEntry]:
+    """The entries of ``paths`` in the index that ``env`` names."""
+    asked = ["-C", root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
+    entries = {}
+    for line in repo_paths.from_bytes(git.run(asked, env)).split("\0")[:-1]:
+        fields, _, path = line.partition("\t")
+        mode, blob, _ = fields.split()
+        entries[path] = TreeEntry(int(mode, 8), blob)
+    return entries
+
+
+def of_changed_files(root: str, paths: Collection[str]) -> dict[str, FileEntries]:
+    """The entries of those ``paths`` that differ from HEAD in the index or on the disk."""
+    options = ("--porcelain=v2", "-z", "--untracked-files=all", "--no-renames", "--ignore-submodules=dirty")
+    printed = uncommitted.ask(root, ["status", *options, "--", *uncommitted.specs(paths)])
+    found = {}
+    for line in repo_paths.from_bytes(printed).split("\0"):
+        if line.startswith("1 "):
+            _, status, _, head_mode, index_mode, _, head_id, index_id, path = line.split(" ", 8)
+            index = INTENT_TO_ADD if status.endswith("A") else _entry(index_mode, index_id)
+            found[path] = FileEntries(_entry(head_mode, head_id), index)
+        elif line.startswith("u "):
+            found[line.split(" ", 10)[-1]] = FileEntries(UNMERGED, UNMERGED)
+        elif line.startswith("? "):
+            found.setdefault(line[2:].removesuffix("/"), FileEntries(ABSENT, ABSENT))
+    return {path: found[path] for path in paths if path in found}
+
+
+def restore(root: str, entries: Mapping[str, str]) -> None:
+    """Give each path an earlier `FileEntries.index`, which must not be `UNMERGED`. No file is written."""
+    removed, intended, replaced = [], [], []
+    for path, entry in entries.items():
+        if entry in (ABSENT, INTENT_TO_ADD):
+            removed.append(path)
+        else:
+            replaced.append(f"{entry}\t{path}")
+        if entry == INTENT_TO_ADD and os.path.lexists(f"{root}/{path}"):
+            intended.append(f":(literal){path}")
+    _run_with_input(root, ["update-index", "--force-remove", "-z", "--stdin"], removed)
+    _run_with_input(root, ["update-index", "-z", "--index-info"], replaced)
+    _run_with_input(root, ["add", "-N", "--force", "--pathspec-from-file=-", "--pathspec-file-nul"], intended)
+
+
+def _entry(mode: str, object_id: str) -> str:
+    return f"{mode} {object_id}" if int(mode) else ABSENT
+
+
+def _run_with_input(root: str, arguments: Sequence[str], records: Sequence[str]) -> None:
+    if not records:
+        return
+    with tempfile.TemporaryFile() as file:
+        file.writelines(repo_paths.to_bytes(record) + b"\0" for record in records)
+        file.seek(0)
+        words = ["-C", root, "-c", f"core.hooksPath={os.devnull}", *arguments]
+        git.Question(words, git.scrubbed(os.environ), stdin=file).result()

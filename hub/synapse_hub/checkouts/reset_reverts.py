@@ -1,0 +1,175 @@
+"""Notice a commit that reverts another branch's changes because a reset has moved HEAD there without the files.
+
+The reflog does not tell a soft or mixed reset from a hard one. So a file is watched after any reset, until it is seen
+to equal HEAD. Whatever is taken out of it after that is taken out on purpose.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from itertools import takewhile
+from typing import NamedTuple
+
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_matching
+from synapse_git.repo import git, reflogs, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GitObjects, TreeEntry
+from synapse_hub.checkouts import changed_paths, head_moves, index_entries
+from synapse_hub.checkouts.head_moves import Move
+
+_MAX_RESETS = 256
+_RESET = "reset: moving to "
+_STEPS_BACK = ("HEAD~", "HEAD^", "@~", "@^")
+
+
+class Reverted(NamedTuple):
+    """``target``: of the reset, as it was typed. ``merge_base``: of that and the tip before the reset."""
+
+    target: str
+    merge_base: str
+    paths: Sequence[str]
+
+
+@dataclass
+class _Reset:
+    """``watched``: the files in which it brought changes, and that were not yet seen to have them."""
+
+    move: Move
+    merge_base: str
+    watched: frozenset[str]
+
+
+class ResetReverts:
+    """It starts no Git unless the reflog has a recent reset. Thread-safe. Methods may raise `CheckoutError`."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._resets: dict[tuple[str, Move], _Reset] = {}
+
+    def find(self, here: Checkout, env: Mapping[str, str], target: str = "HEAD") -> Reverted | None:
+        """What a commit of the index in ``env`` would revert. ``target``: where a soft reset moves HEAD first."""
+        self.drop_clean_files(here)
+        resets = self._recent(here)
+        if target == "HEAD" and not resets:
+            return None
+        head, parent = refs.head(here.git_dir), git.commit_id(here.root, target)
+        if not head or not parent:
+            return None
+        if parent != head:
+            resets.append(_examine(here, Move(head, parent, _RESET + target)))
+        changed = changed_paths.staged_since(env, parent)
+        for reset in resets:
+            if paths := _reverted_files(here, env, reset, parent, sorted(reset.watched & changed)):
+                return Reverted(reset.move.how.removeprefix(_RESET), reset.merge_base, paths)
+        return None
+
+    def taken_back_by(self, here: Checkout, target: str) -> str:
+        """The commit that a watched reset went to, if ``target`` is its merge base or the tip before it; else ''."""
+        for reset in self._recent(here):
+            if git.commit_id(here.root, target) in (reset.merge_base, reset.move.old):
+                return reset.move.new
+        return ""
+
+    def drop_clean_files(self, here: Checkout) -> None:
+        """Stop watching the files that equal HEAD, on the disk and in the index."""
+        for reset in self._recent(here):
+            changed = set(index_entries.of_changed_files(here.root, reset.watched))
+            for entry in refs.stash(here.common_dir)[:1]:  # a pop would bring the old content back
+                changed.update(changed_paths.between(_git_env(here), f"{entry}^", entry))
+            reset.watched &= changed
+
+    def _recent(self, here: Checkout) -> list[_Reset]:
+        """The resets with watched files since the last switch, merge or rebase, oldest first."""
+        found = []
+        for move in reversed(head_moves.last_moves(here.git_dir)):
+            if move.old == move.new or move.how.startswith("commit"):
+                continue
+            if not move.how.startswith(_RESET):
+                break
+            reset = self._resets.get((here.git_dir, move)) or _examine(here, move)
+            with self._lock:
+                self._resets[here.git_dir, move] = reset
+                trim(self._resets, _MAX_RESETS)
+            if reset.watched:
+                found.append(reset)
+        return found[::-1]
+
+
+def _examine(here: Checkout, move: Move) -> _Reset:
+    """Find the files in which a reset brings changes from another branch."""
+    harmless = _Reset(move, "", frozenset())
+    if move.how.removeprefix(_RESET).startswith(_STEPS_BACK):
+        return harmless
+    env = _git_env(here)
+    _, printed, _ = git.ask(["merge-base", move.old, move.new], env)
+    merge_base = printed.decode().strip()
+    if merge_base in ("", move.new) or _was_made_on_this_branch(here, move.new):
+        return harmless
+    return _Reset(move, merge_base, frozenset(changed_paths.between(env, merge_base, move.new)))
+
+
+def _was_made_on_this_branch(here: Checkout, commit: str) -> bool:
+    """Is it an earlier tip, such as the commit before an amend?"""
+    ref = reflogs.head_ref(here.common_dir, here.git_dir)
+    if branch := refs.branch(here.git_dir):
+        ref = f"refs/heads/{branch}"
+    log = reflogs.of(here.common_dir, ref)
+    since_switch = takewhile(lambda entry: not entry.message.startswith("checkout:"), log)
+    return any(entry.commit == commit and entry.is_new_commit for entry in since_switch)
+
+
+def _reverted_files(
+    here: Checkout, env: Mapping[str, str], reset: _Reset, parent: str, paths: Sequence[str]
+) -> list[str]:
+    """Those of ``paths`` whose staged version lacks a change that ``parent`` has from the reset."""
+    if not paths:
+        return []
+    staged = index_entries.read(here.root, paths, env)
+    own_range = f"{reset.merge_base}..{reset.move.old}"
+    own_commits = git.output(here.root, "rev-list", own_range, "--", *uncommitted.specs(paths)).split()
+    found = []
+    with closing(GitObjects(here.common_dir)) as objects:
+        for path in paths:
+            base = objects.entry(reset.merge_base, path)
+            old = objects.entry(reset.move.old, path)
+            new = objects.entry(parent, path)
+            # After a squash merge, the other branch has a version that this one wrote itself.
+            if new == base or any(objects.entry(commit, path) == new for commit in own_commits):
+                continue
+            versions = (base, old, new, staged.get(path))
+            if base == old == staged.get(path) or _lacks_hunk(*(_lines(objects, entry) for entry in versions)):
+                found.append(path)
+    return found
+
+
+def _lacks_hunk(base: list[bytes], old: list[bytes], new: list[bytes], staged: list[bytes]) -> bool:
+    """Is there a hunk from ``base`` to ``new`` whose lines are still as frequent in ``staged`` as in ``old``?"""
+    in_base, in_old, in_new, in_staged = map(Counter, (base, old, new, staged))
+    for hunk in line_matching.hunks(base, new):
+        gained = [line for line in hunk.new if in_new[line] > max(in_base[line], in_old[line])]
+        lost = [line for line in base[hunk.start : hunk.end] if in_new[line] < min(in_base[line], in_old[line])]
+        brought = [*filter(line_matching.is_significant, gained + lost)]
+        if brought and all(in_staged[line] == in_old[line] for line in brought):
+            return True
+    return False
+
+
+def _lines(objects: GitObjects, entry: TreeEntry | None) -> list[bytes]:
+    """A file's lines. A submodule or a very large file is one line, its id."""
+    if entry is None:
+        return []
+    content = objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+    if content is None:
+        return [entry.id.encode()]
+    return line_matching.split(content)
+
+
+def _git_env(here: Checkout) -> dict[str, str]:
+    return git.scrubbed(os.environ) | {"GIT_DIR": here.git_dir}
