@@ -180,6 +180,8 @@ def _is_generated(draft: Draft) -> bool:
     one, cause = draft.reading, draft.cause
     if one.old is None or not one.old.ignored:
         return False
+    if one.old.copy.program:
+        return True
     is_program = stat.S_ISREG(one.mode) and draft.new.texts is None and bool(one.mode & stat.S_IXUSR)
     rebuilt = is_program and cause.writer.is_guess
     return selection.is_generated(one.path) or (cause.generates and bool(one.mode)) or rebuilt

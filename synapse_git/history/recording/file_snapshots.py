@@ -10,7 +10,7 @@ from synapse_git.base.files import open_file
 from synapse_git.history.recording.checkout.reading import SAMPLE_EVERY_S, Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.storage import file_owners
+from synapse_git.history.storage import file_owners, selection
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Copy, FileState
 from synapse_git.history.storage.store import Store
@@ -39,6 +39,8 @@ class Copier:
         since = one.old.since if one.old else one.changed_at
         pending = "" if blob or not one.mode else one.pending or "refused"
         copy = _copy(one, blob)
+        if one.ignored and selection.is_program(self._tree.full(one.path), one.mode):
+            copy = replace(copy, program=True)
         ownership = Ownership.of(owned)
         streak = _streak(one, copy)
         return FileState(copy, one.stamp, ownership, since, one.base_key, stored, one.ignored, pending, streak)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import fnmatch
 import os
 import re
+import stat
 from collections.abc import Iterable
 from functools import cache
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.repo import git_config
 from synapse_git.repo.settings import HISTORY_EXCLUDE, HISTORY_REBUILDABLE, Setting
 
@@ -30,6 +31,8 @@ _cached_names = cache(_names)
 
 # Ignored files that a compiler makes again.
 _COMPILED = ("*.o", "*.obj", "*.pyc", "*.pyo", "*.class", "*.gcda", "*.gcno", ".DS_Store")
+# How executables begin: ELF, Mach-O (64-bit, 32-bit and universal), and PE as MSVC, Go and LLVM link it.
+_PROGRAM_STARTS = (b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xce\xfa\xed\xfe", b"\xca\xfe\xba\xbe", b"MZ\x90\0", b"MZx\0")
 # Ignored files and directories that programs write. They are recorded, but their loss is not announced.
 _GENERATED = (
     *("*.log", "*.log.*", "log", "logs", "*.pid", "*.lock", "*.tmp", "*-journal", "*-wal", "*-shm"),
@@ -116,6 +119,16 @@ def is_scratch(root: str) -> bool:
 
 def is_compiled(path: str) -> bool:
     return bool(_cached_names(_COMPILED).match(path.rpartition("/")[2]))
+
+
+def is_program(full_path: str, mode: int) -> bool:
+    """Is the file a compiled executable? Scripts and, on some mounts, all files have that mode too."""
+    if not stat.S_ISREG(mode) or not mode & stat.S_IXUSR:
+        return False
+    try:
+        return files.read(full_path, 4) in _PROGRAM_STARTS
+    except OSError:
+        return False
 
 
 def is_settings(path: str) -> bool:

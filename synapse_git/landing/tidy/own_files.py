@@ -70,6 +70,7 @@ def _add_ignored(root: str, main_root: str, ignored: list[str], found: OwnFiles)
         if os.path.islink(full):
             continue
         if not os.path.isdir(full):
+            looks_like_output |= selection.is_program(full, os.lstat(full).st_mode)
             if not _is_disposable_file(root, main_root, path):
                 (found.doubtful if looks_like_output else found.work).append(path)
             continue
