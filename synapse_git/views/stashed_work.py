@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from itertools import takewhile
+from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
@@ -27,25 +28,41 @@ from synapse_git.views.reader import Reader
 _MAX_ENTRIES = 200
 
 
+class LeftWork(NamedTuple):
+    """``root``: '' if the worktree was removed. ``last``: the newest change of ``paths``."""
+
+    root: str
+    paths: list[str]
+    last: Entry
+
+
 def items(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
     """Raises: CheckoutError."""
-    yield from _not_popped(env, store, repository, reader)
-    yield from _in_conflict(env, store, repository, reader)
+
+    def item(left: LeftWork, key: str, where: str, advice: str) -> Item:
+        last = left.last
+        text = f"{reader.name(last.writer.name)} left {reader.work_of([''])} in {_named(left.paths)} in {where}"
+        made = Item(Kind.STASHED, key, last.at, repository, left.root, text, advice, last.writer.agents)
+        return made._replace(marks={key: last.at})
+
+    for left in not_popped(store):
+        if _has_turn_ended(env, store, left.last) and (advice := way_back(repository, left)):
+            yield item(left, marks.key("stash", repository, left.last.stash), "the stash", advice)
+    for left in in_conflict(store, repository):
+        if _has_turn_ended(env, store, left.last):
+            advice = f"Resolve it. The stash still has a copy: cd {texts.shell(left.root)} && git stash list"
+            yield item(left, marks.key("stash conflict", left.root), "a conflict", advice)
 
 
-def _in_conflict(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
+def in_conflict(store: Store, repository: str) -> Iterator[LeftWork]:
     """One for each worktree in which a pop has left conflict markers. Git then keeps the stash entry."""
     for worktree in store.worktrees_with_files() if refs.stash(repository) else ():
         latest = {stored.path: stored.entry for stored in reversed(store.latest_entries(worktree.id, _MAX_ENTRIES))}
         pops = {path: entry for path, entry in latest.items() if entry.moved == "pop" and entry.writer.agents}
         paths = sorted(path for path in pops if _has_conflict_with_persons_lines(store, worktree.id, path))
         last = max((pops[path] for path in paths), key=lambda entry: entry.at, default=None)
-        if last and _has_turn_ended(env, store, last):
-            text = f"{reader.name(last.writer.name)} left {reader.work_of([''])} in {_named(paths)} in a conflict"
-            advice = f"Resolve it. The stash still has a copy: cd {texts.shell(worktree.root)} && git stash list"
-            key = marks.key("stash conflict", worktree.root)
-            item = Item(Kind.STASHED, key, last.at, repository, worktree.root, text, advice, last.writer.agents)
-            yield item._replace(marks={key: last.at})
+        if last:
+            yield LeftWork(worktree.root, paths, last)
 
 
 def _has_conflict_with_persons_lines(store: Store, worktree: int, path: str) -> bool:
@@ -55,7 +72,7 @@ def _has_conflict_with_persons_lines(store: Store, worktree: int, path: str) -> 
     return b"\n>>>>>>> Stashed changes" in (store.blobs.get(state.copy.blob) or b"")
 
 
-def _not_popped(env: Mapping[str, str], store: Store, repository: str, reader: Reader) -> Iterator[Item]:
+def not_popped(store: Store) -> Iterator[LeftWork]:
     """One for each stash entry."""
     for worktree in store.stashes_with_work():
         by_stash = defaultdict[str, list[Stored]](list)
@@ -65,14 +82,9 @@ def _not_popped(env: Mapping[str, str], store: Store, repository: str, reader: R
         root = store.root_of(worktree)
         if not os.path.lexists(f"{root}/.git"):
             root = ""
-        for stash, entries in by_stash.items():
+        for entries in by_stash.values():
             last = max((stored.entry for stored in entries), key=lambda entry: entry.at)
-            if _has_turn_ended(env, store, last) and (advice := _way_back(repository, root, stash, last.branch)):
-                files = _named(sorted({stored.path for stored in entries}))
-                text = f"{reader.name(last.writer.name)} left {reader.work_of([''])} in {files} in the stash"
-                key = marks.key("stash", repository, stash)
-                item = Item(Kind.STASHED, key, last.at, repository, root, text, advice, last.writer.agents)
-                yield item._replace(marks={key: last.at})
+            yield LeftWork(root, sorted({stored.path for stored in entries}), last)
 
 
 def _named(paths: Sequence[str]) -> str:
@@ -118,8 +130,9 @@ def _has_turn_ended(env: Mapping[str, str], store: Store, entry: Entry) -> bool:
     return turn.start > entry.at or not is_running
 
 
-def _way_back(repository: str, root: str, stash: str, branch: str) -> str:
-    """Advice that ends with the command. '' if the entry is gone. ``root``: '' if the worktree was removed."""
+def way_back(repository: str, left: LeftWork) -> str:
+    """Advice that ends with the command. '' if the entry is gone."""
+    root, stash, branch = left.root, left.last.stash, left.last.branch
     listed = refs.stash(repository)
     operation = uncommitted_files.operation(root) if root else ""
     enter = f"cd {texts.shell(root)} && " if root else ""

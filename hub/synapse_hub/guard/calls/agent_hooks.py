@@ -133,12 +133,15 @@ class AgentHooks:
             if not event.failed:
                 return _Answer(dialect.proceed(event.moment))
         git_settings.follow_agent(hook, event.directory)
-        for_person = "\n".join(self._first_visits.protect(event, hook))
+        installed = list(self._first_visits.protect(event, hook))
         run = self._follow_comments(self._look_up(event, hook, dialect))
         if event.moment is Moment.PROMPT:
             self._news.before_turn(run)
         if event.moment is not Moment.BATCH_END:
             self._sessions.follow(run)
+        if event.moment is Moment.PROMPT:
+            self._news.after_prompt(run)
+        for_person = "\n".join([*installed, *self._news.for_person(run, dialect)])
         if for_person and not dialect.shown:
             self._notices.add(run.agent, f"{for_person}\nTell the user this.")
         if event.moment is Moment.BEFORE:

@@ -24,7 +24,7 @@ from synapse_hub.guard.calls.checks.given_answers import Edits
 from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent, read_intent, without_command
-from synapse_hub.guard.calls.notices import own_resets
+from synapse_hub.guard.calls.notices import moved_edits, own_resets
 from synapse_hub.guard.calls.notices.briefing import Briefing
 from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.calls.notices.line_notices import LineNotices
@@ -313,6 +313,7 @@ class ToolCall:
             stages.line_notices.after_call(self.agent, here, self.began)
         if own_resets.may_reset(intent):
             self._tell_of_own_resets()
+        self._tell_of_stashed_edits(intent)
         stages.briefing.after_call(run, intent.edits, named)
         stages.conflicts.note_writes(self.agent, [here for here, _ in run.checkouts.locate(named)])
         if intent.commits_or_pushes:
@@ -325,6 +326,13 @@ class ToolCall:
     def _tell_of_own_resets(self) -> None:
         for history in self._guard.work.histories.running():
             for text in own_resets.notices(history.store, self.agent, self.began, time.time()):
+                self._guard.sessions.notices.add(self.agent, text)
+
+    def _tell_of_stashed_edits(self, intent: Intent) -> None:
+        if not any(step.name == "git stash pop" for step in intent.steps):
+            return
+        for history in self._guard.work.histories.running():
+            for text in moved_edits.left_in_stash(history, self.agent, self.began):
                 self._guard.sessions.notices.add(self.agent, text)
 
     def _end_running(self, run: HookRun) -> None:

@@ -19,13 +19,13 @@ from synapse_hub.guard.rules.facts import (
     Owner,
     PartialStaging,
     Place,
+    Setting,
     StaleIndex,
     Stash,
 )
 from synapse_hub.guard.shell.commit_options import ANY_MESSAGE
-from synapse_hub.guard.shell.effects import Cleans, CommitOptions, Discards, GivesUp, Removes, Writes
+from synapse_hub.guard.shell.effects import Administers, Cleans, CommitOptions, Discards, GivesUp, Removes, Writes
 
-WORKTREE = "Work in a worktree of your own:  git worktree add ../NAME -b BRANCH"
 OTHER_DIRECTORY = "If this should run in another directory, name that in the command:  git -C DIR …"
 
 _MAX_PATHS = 100
@@ -33,6 +33,25 @@ _WILDCARDS = frozenset("*?[\\")
 _ITS_OWN = ("own", "inherited", "sibling", "background")
 # The flags of `git commit` that `synapse-git commit` takes too.
 _COMMON_FLAGS = ("-q", "--quiet", "-s", "--signoff", "-S", "--gpg-sign", "-n", "--no-verify")
+
+
+def worktree(place: Place) -> str:
+    return f"Work in a worktree of your own:  {_git_in(place)} worktree add ../NAME -b BRANCH"
+
+
+def users_command(effect: Administers) -> str:
+    """The command for the user to type. It follows a single space, since it is not the agent's."""
+    words = [word or "ARGUMENT" for word in effect.arguments]
+    return f"Ask the user to run: {with_options('synapse-git', words or [effect.verb])}"
+
+
+def users_setting(setting: Setting) -> str:
+    """As `users_command`. The value may be missing because it is unset, or only the shell knows it."""
+    effect = setting.effect
+    words = ["--edit"] if effect.value is None else [effect.key, effect.value]
+    if effect.scope == "worktree":
+        words.insert(0, "--worktree")
+    return f"Ask the user to run: {_git_in(setting.place)} {with_options('config', words)}"
 
 
 def split(place: Place, branch: str = "") -> str:
@@ -93,17 +112,19 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
     place, effect = loss.place, loss.effect
     own = [file.path for file in loss.files if file.path not in hurt and any(o.kind in _ITS_OWN for o in file.owners)]
     if all(file.is_deleted for file in loss.files):
-        return ["Leave it deleted. To read the committed version:  git show " + texts.shell(f"HEAD:{min(hurt)}")]
+        version = texts.shell(f"HEAD:{min(hurt)}")
+        return [f"Leave it deleted. To read the committed version:  {_git_in(place)} show {version}"]
     if loss.by_tool:
         return ["Read the file again. Keep those lines, or change them with an edit that quotes them."]
     if isinstance(effect, GivesUp):
         if effect.resets == "staged" and loss.conflicted.isdisjoint(hurt):
             unstage = _git(place, "reset --quiet", [*hurt])
-            return [f"Unstage it, then repeat {command} and commit nothing in between:  {unstage}"]
+            abort = _git_in(place) + command.removeprefix("git")
+            return [f"Unstage it, then repeat {abort} and commit nothing in between:  {unstage}"]
     elif command == "git pull" and not any(one.kind == "agent" for file in loss.files for one in file.owners):
         return [f"To pull and leave it where it is:  {_git_in(place)} pull --ff-only --no-rebase --no-autostash"]
     elif command in ("git pull", "git rebase", "git merge"):
-        return [WORKTREE]
+        return [worktree(place)]
     elif (mixed := _mixed(loss, hurt)) and isinstance(effect, Discards):
         return [_for_own_lines(place, effect, sorted([*own, *mixed]))]
     elif mixed and isinstance(effect, Writes):
@@ -172,12 +193,13 @@ def catch_up(stale: StaleIndex) -> str:
 
 def own_stash(stash: Stash) -> str:
     if stash.own:
-        return f"Yours:  git stash {'drop' if stash.effect.verb == 'clear' else stash.effect.verb} {stash.own}"
-    return f"To bring it back and leave the entry:  git stash apply {_stash_entry(stash)}"
+        verb = "drop" if stash.effect.verb == "clear" else stash.effect.verb
+        return f"Yours:  {_git_in(stash.place)} stash {verb} {stash.own}"
+    return f"To bring it back and leave the entry:  {_git_in(stash.place)} stash apply {_stash_entry(stash)}"
 
 
 def pop_instead(stash: Stash) -> str:
-    return f"To bring it back instead:  git stash pop {_stash_entry(stash)}"
+    return f"To bring it back instead:  {_git_in(stash.place)} stash pop {_stash_entry(stash)}"
 
 
 def _stash_entry(stash: Stash) -> str:
@@ -188,17 +210,18 @@ def _stash_entry(stash: Stash) -> str:
 def certain_stash(stash: Stash) -> list[str]:
     return [
         "If git stash has nothing to put aside, or fails, it makes no entry. Run it in a call of its own.",
-        own_stash(stash) if stash.own else "To see what is there:  git stash list",
+        own_stash(stash) if stash.own else f"To see what is there:  {_git_in(stash.place)} stash list",
     ]
 
 
 def keep_commits(dropped: DroppedCommits) -> str:
+    git = _git_in(dropped.place)
     if not dropped.branch:
-        return f"Keep them on a branch first:  git branch kept-{dropped.tip[:8]} {dropped.tip[:12]}"
+        return f"Keep them on a branch first:  {git} branch kept-{dropped.tip[:8]} {dropped.tip[:12]}"
     branch = texts.shell(dropped.branch)
     if dropped.remote:
-        return f"Pull them, then push without force:  git pull --rebase {texts.shell(dropped.remote)} {branch}"
-    return f"Keep them under another name first:  git branch {texts.shell(dropped.branch + '-kept')} {branch}"
+        return f"Pull them, then push without force:  {git} pull --rebase {texts.shell(dropped.remote)} {branch}"
+    return f"Keep them under another name first:  {git} branch {texts.shell(dropped.branch + '-kept')} {branch}"
 
 
 def fast_forward(moved: CheckedOutBranch) -> str:

@@ -1,4 +1,4 @@
-"""Will the uncommitted changes that an autostash puts aside come back as they are?"""
+"""Will the uncommitted changes that a stash or an autostash puts aside come back as they are?"""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from synapse_git.merging.trial_merge import NewCommit
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.facts import Return
+from synapse_hub.guard.rules.head_route import Position
 from synapse_hub.guard.rules.scene import Scene, listed_paths
 from synapse_hub.guard.shell.effects import UNKNOWN_REVISION, Merges, MovesHead, Rewinds
 
@@ -21,24 +22,50 @@ def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]
     """``revision`` is merged in, as it was last fetched, while ``paths`` are in the stash. Raises: CheckoutError."""
     if is_partly_staged(here, paths):
         return "unstaged"
-    head = refs.head(here.git_dir)
-    theirs = git.commit_id(here.root, "@{-1}" if revision == "-" else revision) if revision != UNKNOWN_REVISION else ""
-    if not head or not theirs or _has_head_moved(scene, here):
+    if _has_head_moved(scene, here):
         return "unknown"
-    try:
-        if _was_rewritten(here, revision, theirs):
-            return "unknown"
-        if {*paths}.isdisjoint(listed_paths(here.root, "diff", *_NAMES, f"{head}...{theirs}", "--")):
-            return "clean"
-        return _by_merge(here, head, theirs, paths)
-    except CheckoutError:  # an old Git, or a clone that lacks something
-        return "unknown"
+    return _with_revision(here, "@{-1}" if revision == "-" else revision, paths, is_merged=True)
+
+
+def at_position(here: Checkout, position: Position, paths: Collection[str]) -> Return:
+    """How the changes in ``paths`` apply once HEAD is there. Raises: CheckoutError."""
+    for revision in (position.start, *position.merged):
+        if revision != "HEAD":
+            result = _with_revision(here, revision, paths, is_merged=position.start == "HEAD")
+            if result != "clean":
+                return result
+    return "clean"
 
 
 def is_partly_staged(here: Checkout, paths: Collection[str]) -> bool:
     """Has one of these files both staged and unstaged changes? Raises: CheckoutError."""
-    staged = {*listed_paths(here.root, "diff", "--cached", *_NAMES, "--")}.intersection(paths)
-    return bool(staged) and not staged.isdisjoint(listed_paths(here.root, "diff", *_NAMES, "--"))
+    staged = differing(here, "--cached").intersection(paths)
+    return bool(staged) and not staged.isdisjoint(differing(here))
+
+
+def differing(here: Checkout, *arguments: str) -> set[str]:
+    """The files that ``git diff`` lists with these arguments. Raises: CheckoutError."""
+    return set(listed_paths(here.root, "diff", *_NAMES, *arguments, "--"))
+
+
+def _with_revision(here: Checkout, revision: str, paths: Collection[str], *, is_merged: bool) -> Return:
+    """How the changes apply after ``revision`` is merged into HEAD, or else checked out."""
+    head = refs.head(here.git_dir)
+    theirs = git.commit_id(here.root, revision) if revision != UNKNOWN_REVISION else ""
+    if not head or not theirs:
+        return "unknown"
+    try:
+        if is_merged and _was_rewritten(here, revision, theirs):
+            return "unknown"
+        span = f"{head}...{theirs}" if is_merged else f"{head}..{theirs}"
+        overlap = differing(here, span).intersection(paths)
+        if not overlap:
+            return "clean"
+        if not overlap <= differing(here, head):  # an untracked file finds its name taken
+            return "conflict"
+        return _by_merge(here, head, theirs, paths, is_merged=is_merged)
+    except CheckoutError:  # an old Git, or a clone that lacks something
+        return "unknown"
 
 
 def _was_rewritten(here: Checkout, revision: str, theirs: str) -> bool:
@@ -55,12 +82,15 @@ def _has_head_moved(scene: Scene, here: Checkout) -> bool:
     return False
 
 
-def _by_merge(here: Checkout, head: str, theirs: str, paths: Collection[str]) -> Return:
+def _by_merge(here: Checkout, head: str, theirs: str, paths: Collection[str], *, is_merged: bool) -> Return:
     """A conflict of the commits alone stops the command, but in other files it does not touch the changes."""
     changes = [change for change in worktree_changes.find(here.root) if change.mode is not None]
     with trial_merge.opened(here.root, here.common_dir, here.settings, drivers_as_text=True) as merger:
         entries = worktree_changes.entries(here.root, changes, Attributes(here.common_dir), merger.read_one)
         (edited,) = merger.commit([NewCommit([head], entries=entries)])
+        if not is_merged:  # a pop merges with HEAD as the base
+            tree = git.output(here.root, "rev-parse", f"{theirs}^{{tree}}")
+            (theirs,) = merger.commit([NewCommit([head], tree)])
         alone, with_changes = merger.merge([(head, theirs), (edited, theirs)])
     if isinstance(alone, str) or isinstance(with_changes, str):
         return "unknown"

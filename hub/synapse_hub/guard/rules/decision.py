@@ -300,7 +300,7 @@ def _head_move(command: str, move: HeadMove) -> Verdict:
     elif move.in_place or move.effect.how == "rename":
         edited = ()
     at_work = move.at_work._replace(edited=edited)
-    ways = [advice.WORKTREE]
+    ways = [advice.worktree(move.place)]
     if move.effect.how == "new branch":
         ways = [advice.split(move.place, move.effect.name), *([] if move.in_place else ways)]
     action = _HEAD_MOVES[move.effect.how]
@@ -324,7 +324,7 @@ def _conflict(command: str, conflict: Conflict) -> Verdict:
     why = f"{command} would stop at a conflict in {_few(conflict.paths)}, and nobody could commit here until it is "
     why += f"resolved, while {_at_work(conflict.at_work)} here."
     then = "Resolve it there, then bring it here:  git merge --ff-only BRANCH"
-    return _under_others(conflict.at_work, why, advice.WORKTREE, then)
+    return _under_others(conflict.at_work, why, advice.worktree(conflict.place), then)
 
 
 def _under_others(at_work: AtWork, why: str, *ways: str) -> Verdict:
@@ -375,7 +375,7 @@ def _operation(command: str, operation: Operation) -> Verdict:
     if owner.kind not in ("agent", "person") or (operation.untouched and owner == PERSON):
         return Allow()
     why = f"{command} would disturb the {operation.kind} that {owner.name or 'the user'} is in the middle of."
-    return _by_owners([owner], why, advice.WORKTREE)
+    return _by_owners([owner], why, advice.worktree(operation.place))
 
 
 # ---- what everybody shares ----
@@ -390,7 +390,7 @@ def _setting(command: str, setting: Setting) -> Verdict:
         return Allow()
     if section == "synapse":
         why = f"{command} would change {texts.said(key)}. The guard's settings are for the user to set."
-        return Deny(_lines(why, "To see them:  git config --get-regexp '^synapse'"))
+        return Deny(_lines(why, advice.users_setting(setting), "To see them:  git config --get-regexp '^synapse'"))
     if key in _STRUCTURAL and scope == "shared" and (key, value) != ("core.bare", "false"):
         why = f"{command} would change {key} for all worktrees, and Git would stop working in them."
         return Deny(_lines(why, "For a bare copy:  git clone --bare . ../NAME.git"))
@@ -445,7 +445,8 @@ def _privileged(command: str, privileged: Privileged) -> Verdict:
                 f"{command} speaks for the user. To tell another agent something: synapse-git send --to AGENT TEXT"
             )
         case "allow" | "seen":
-            return Deny(f"{command} is for the user to type, in a terminal of their own. Ask them.")
+            why = f"{command} is for the user to type, in a terminal of their own."
+            return Deny(_lines(why, advice.users_command(privileged.effect)))
         case "uninstall":
             return Deny(advice.past_the_guard(command, "its hooks as they are"))
 

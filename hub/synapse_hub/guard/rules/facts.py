@@ -113,7 +113,7 @@ class StagedFile(NamedTuple):
 
 
 Return: TypeAlias = Literal["", "clean", "conflict", "unstaged", "unknown"]
-"""How changes come back from an autostash; '' if there is none. ``unstaged``: what was staged of a file is lost."""
+"""How changes come back from a stash within the call; '' if they do not. ``unstaged``: what was staged is lost."""
 
 
 class NamedCommit(NamedTuple):
@@ -229,6 +229,7 @@ class DroppedCommits:
     remote: str = ""
     tip: str = ""
     commits: tuple[NamedCommit, ...] = ()
+    place: Place = field(default=Place(""))
 
 
 @dataclass(frozen=True)
@@ -238,6 +239,7 @@ class Operation:
     kind: Literal["rebase", "bisection"]
     owner: Owner
     untouched: bool = False
+    place: Place = field(default=Place(""))
 
 
 @dataclass(frozen=True)
@@ -255,6 +257,7 @@ class Stash:
     title: str = ""
     certain: bool = True
     files: tuple[File, ...] = ()
+    place: Place = field(default=Place(""))
 
 
 @dataclass(frozen=True)
@@ -300,6 +303,7 @@ class Setting:
     effect: Configures
     linked: bool = False
     others: bool = False
+    place: Place = field(default=Place(""))
 
 
 @dataclass(frozen=True)

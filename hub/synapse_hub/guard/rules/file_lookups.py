@@ -17,7 +17,14 @@ from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.rules import autostashes, git_dir_lookups, pathspecs, replacements, unbranched_commits
+from synapse_hub.guard.rules import (
+    autostashes,
+    git_dir_lookups,
+    kept_edits,
+    pathspecs,
+    replacements,
+    unbranched_commits,
+)
 from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
 from synapse_hub.guard.rules.scene import Scene, hidden_files, listed_paths
 from synapse_hub.guard.shell.effects import (
@@ -126,8 +133,12 @@ def discarded(scene: Scene, here: Checkout, directory: str, effect: Discards) ->
     files = _really_reset(here, at_stake(scene, here, states), effect)
     by_name = effect.spelled_out and pathspecs.name_files(directory, effect.pathspecs)
     loss = Loss(effect, scene.place(here), files, by_name)
-    if effect.reapplied_after and any(owner.kind in ("person", "either") for file in files for owner in file.owners):
+    owners = {owner for file in files for owner in file.owners if owner.kind in ("person", "either")}
+    may_be_another_agents = any(owner.guess for owner in owners)
+    if owners and effect.reapplied_after:
         loss = replace(loss, comes_back=autostashes.foreseen(scene, here, effect.reapplied_after, states))
+    elif owners and effect.source == "stash" and not may_be_another_agents:
+        loss = replace(loss, comes_back=kept_edits.after_pop(scene, here, effect, states))
     yield loss
     if effect.files == "all" and here.outer is here:
         yield from git_dir_lookups.agent_hooks(here, [f"{here.root}/{path}" for path in states])
@@ -181,12 +192,13 @@ def cleaned(scene: Scene, here: Checkout, directory: str, effect: Cleans) -> Ite
 
 
 def at_stake(scene: Scene, here: Checkout, states: States) -> tuple[File, ...]:
-    """The files with their owners. Ignored files that a program wrote, by their name or their writer, have none."""
+    """The files with their owners. Ignored files that a program wrote, by name, content or writer, have none."""
     files = []
     for path, state in sorted(states.items()):
         writers = state.ownership.owners if state else scene.work.owners(here, [path])[path]
         if state and state.ignored:
-            writers = frozenset(one for one in writers if not one.is_guess and not selection.is_generated(path))
+            is_output = state.copy.program or selection.is_generated(path)
+            writers = frozenset(writer for writer in writers if not writer.is_guess and not is_output)
         files.append(File(path, scene.owners(writers, here), ignored=bool(state and state.ignored)))
     persons = [file.path for file in files if PERSON in file.owners]
     if not persons or len(persons) > _MAX_SURVIVAL_CHECKS:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
@@ -21,7 +22,7 @@ from synapse_hub.guard.rules import (
     stash_lookups,
     unbranched_commits,
 )
-from synapse_hub.guard.rules.facts import Fact, Finding, Privileged, Setting
+from synapse_hub.guard.rules.facts import DroppedCommits, Fact, Finding, Operation, Privileged, Setting, Stash
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.shell.effects import (
     Administers,
@@ -76,7 +77,8 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
         raise AssertionError(f"{effect} was not settled")
     if isinstance(effect, InCheckout):
         if step.directory and (here := scene.checkout(step.directory)):
-            yield from _in_checkout(scene, here, step.directory, effect)
+            for fact in _in_checkout(scene, here, step.directory, effect):
+                yield _with_place(scene, here, fact)
             yield from landing_lookups.merged_by_hand(scene, here, effect)
         return
     match effect:
@@ -99,6 +101,14 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
             yield from process_lookups.signalled(scene, step.directory, effect)
         case _:
             assert_never(effect)
+
+
+def _with_place(scene: Scene, here: Checkout, fact: Fact) -> Fact:
+    """Name the checkout for advice that has no paths, and so needs ``-C`` only from outside."""
+    is_at_home = scene.home is not None and scene.home.root == here.root
+    if not is_at_home and isinstance(fact, Stash | DroppedCommits | Operation | Setting):
+        return replace(fact, place=scene.place(here))
+    return fact
 
 
 def _in_checkout(  # noqa: C901 - one case for each effect

@@ -32,7 +32,7 @@ def own_step(words: list[Word], directory: str) -> Step:
         case ["adopt", *_]:
             return Step(ADOPT, directory, (Unknown(),))
         case ["allow" | "comment" | "seen" as verb, *_]:
-            return Step(f"synapse-git {verb}", directory, (Administers(verb),))
+            return Step(f"synapse-git {verb}", directory, (Administers(verb, tuple(words)),))
         case ["uninstall", *_] | ["agents", "uninstall", *_]:
             return Step("synapse-git uninstall", directory, (Administers("uninstall"),))
         case _:

@@ -14,7 +14,8 @@ from synapse_git.merging.dropped_commits import Commit, Remains
 from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
-from synapse_hub.guard.rules import file_lookups, git_dir_lookups, named_commits, unbranched_commits
+from synapse_hub.guard.claims import holders
+from synapse_hub.guard.rules import file_lookups, git_dir_lookups, kept_edits, named_commits, unbranched_commits
 from synapse_hub.guard.rules.facts import (
     INHERITED,
     OWN,
@@ -40,9 +41,11 @@ from synapse_hub.guard.shell.effects import (
     MovesBranch,
     MovesHead,
     Replays,
+    Requires,
     Rewinds,
     Rewrites,
     Stages,
+    TakesStash,
 )
 from synapse_hub.guard.work import branch_logs
 from synapse_hub.guard.work.git_operation import rebase_key
@@ -75,11 +78,34 @@ def head_moved(scene: Scene, here: Checkout, effect: MovesHead) -> Iterator[Fact
     in_place = effect.how == "new branch" and (
         stays or git.commit_id(here.root, effect.target) == refs.head(here.git_dir)
     )
+    if effect.how in ("switch", "new branch") and not in_place and not at_work.agents:
+        at_work = AtWork(edited=kept_edits.disturbed_by_switch(scene, here, effect, at_work.edited))
     incoming: list[str] = []
-    if effect.how == "pull" and at_work.edited and (theirs := git.commit_id(here.root, effect.target)):
+    if effect.how == "pull" and any(at_work) and (theirs := git.commit_id(here.root, effect.target)):
         asked = ["diff", "--name-only", "-z", "--no-renames", "--no-relative", f"HEAD...{theirs}", "--"]
-        incoming = git.output(here.root, *asked, ok=(0, 128)).split("\0")
+        incoming = git.output(here.root, *asked, ok=(0, 128)).split("\0")[:-1]
+        if _spares_idle_agents(scene, here, at_work.agents, incoming) and _fast_forwards(scene, here, effect, theirs):
+            scene.touch(here, incoming)  # their claims still count
+            at_work = at_work._replace(agents=())
     yield HeadMove(effect, scene.place(here), at_work, in_place, frozenset(incoming))
+
+
+def _spares_idle_agents(scene: Scene, here: Checkout, agents: Sequence[str], incoming: Sequence[str]) -> bool:
+    """Are there ``agents``, all of them idle, and none with changes in the ``incoming`` files?"""
+    for agent in agents:
+        for name in (agent, *scene.sessions.subagents_of(agent)):
+            if not holders.is_idle(scene.sessions.env, name):
+                return False
+    return bool(agents) and set(scene.files_of(here, "agent", "either")).isdisjoint(incoming)
+
+
+def _fast_forwards(scene: Scene, here: Checkout, pull: MovesHead, theirs: str) -> bool:
+    """Does the pull only move HEAD forward to ``theirs``? With ``--rebase``, Git demands a stash."""
+    if pull.brings == UNKNOWN_REVISION or Requires("clean checkout") in scene.current.effects:
+        return False
+    if any(isinstance(effect, Commits | Merges | Rewinds) for _, effect in scene.earlier_effects(here)):
+        return False
+    return bool(refs.head(here.git_dir)) and not _commits(here, "HEAD", "--not", theirs)
 
 
 def merged(scene: Scene, here: Checkout, effect: Merges) -> Iterator[Fact]:
@@ -355,12 +381,15 @@ def _out_of_the_way(scene: Scene, here: Checkout) -> set[str]:
     """The files that the command line has committed by name, or stashed, before this step."""
     earlier = scene.earlier_effects(here)
     found = set[str]()
+    stashed = set[str]()
     for step, effect in earlier:
         if isinstance(effect, Stages) and any(isinstance(one, Commits) for _, one in earlier):
             found.update(os.path.relpath(path, here.root) for path in effect.named)
-        elif isinstance(effect, Discards) and effect.source == "stash":
-            found.update(file_lookups.doomed(scene, here, step.directory, effect))
-    return found
+        elif isinstance(effect, Discards) and effect.source == "stash" and not effect.reapplied_after:
+            stashed.update(file_lookups.doomed(scene, here, step.directory, effect))
+        elif isinstance(effect, TakesStash) and effect.verb in ("pop", "apply"):
+            stashed.clear()
+    return found | stashed
 
 
 def _commits(here: Checkout, *revisions: str) -> list[str]:

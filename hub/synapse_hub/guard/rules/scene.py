@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from synapse_git.agents import agent_names
 from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.makers import Kind
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet
@@ -53,6 +54,7 @@ class Guard:
 class Scene:
     """``home``: the checkout around ``directory``, where the call begins. ``began``: no older sync point will do.
 
+    ``steps``: the whole command line.
     ``earlier``: the steps of the command line that are looked up already, without those that Git will refuse;
     ``git_refuses``: there is such a step. ``current``: the step that is being looked up. ``touched``: by root, the
     checkouts and the paths that the call changes, as claims spell them. ``doubted``: the names of the steps for which
@@ -77,6 +79,7 @@ class Scene:
         self.author = author
         self.agent = author.name
         self.home = home
+        self.steps: list[Step] = []
         self.earlier: list[Step] = []
         self.current = Step("", "", ())
         self.git_refuses = False
@@ -108,6 +111,12 @@ class Scene:
         steps = [step for step in steps if (there := self.checkout(step.directory)) and there.root == here.root]
         return [(step, effect) for step in steps for effect in step.effects]
 
+    def later_steps(self) -> list[Step]:
+        for index, step in enumerate(self.steps):
+            if step is self.current:
+                return self.steps[index + 1 :]
+        return []
+
     def has_succeeded(self, step: Step) -> bool:
         """Can the current step rely on the earlier ``step``? Only ``&&`` keeps it from running after a failure."""
         if self.current.order.requires(step.order):
@@ -127,15 +136,19 @@ class Scene:
         names = (effect.branch for effect in effects if isinstance(effect, MovesBranch) and not effect.to)
         return [name for name in names if not glob.has_magic(name)]
 
+    def recorder(self, here: Checkout) -> Recorder:
+        """The checkout's recorder, synced for this call."""
+        return self.work.synced(here, self._began).recorder
+
     def unfinished(self, here: Checkout) -> dict[str, FileState]:
         """The files that differ from HEAD on the disk, without ignored ones."""
         if here.root not in self._unfinished:
-            recorder = self.work.synced(here, self._began).recorder
+            recorder = self.recorder(here)
             self._unfinished[here.root] = recorder.store.files(recorder.id, FileSet.NOT_IGNORED)
         return self._unfinished[here.root]
 
     def ignored(self, here: Checkout) -> dict[str, FileState]:
-        recorder = self.work.synced(here, self._began).recorder
+        recorder = self.recorder(here)
         return recorder.store.files(recorder.id, FileSet.IGNORED)
 
     def owners(self, writers: Iterable[Writer], here: Checkout | None = None) -> frozenset[Owner]:

@@ -61,7 +61,8 @@ def step_of(command: Command) -> Step:
     elif command.program == "git":
         step = git_step(command)
     elif command.program == "gh" and command.words[1:3] == ["pr", "checkout"]:
-        step = Step("gh pr checkout", command.directory, (MovesHead("switch"),))
+        is_forced = any(word is None or word.startswith(("-f", "--force")) for word in command.words)
+        step = Step("gh pr checkout", command.directory, (MovesHead("switch", checks_files=not is_forced),))
     else:
         unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
         signals = (Signals(command.program, tuple(command.words[1:])),) if command.program in SIGNALLERS else ()

@@ -123,12 +123,16 @@ class MovesHead:
     """``target``: the branch or commit to switch to, begin at, rename or pull, where the words tell.
 
     ``name``: that of a new branch, '' if only the shell knows it. ``merges``: uncommitted changes may conflict.
+    ``checks_files``: Git refuses the switch if it would overwrite an edit.
+    ``brings``: for a pull or a rebase, the revision whose plain merge gives the same files.
     """
 
     how: Literal["switch", "new branch", "rename", "pull", "rebase", "bisect"]
     target: str = ""
     name: str = ""
     merges: bool = False
+    checks_files: bool = field(default=True, compare=False)
+    brings: str = field(default=UNKNOWN_REVISION, compare=False)
 
 
 @dataclass(frozen=True)
@@ -169,12 +173,16 @@ class Replays:
 
 @dataclass(frozen=True)
 class Merges:
-    """It may stop at a conflict. ``mainline``: the parent against which a merge commit is picked."""
+    """It may stop at a conflict. ``mainline``: the parent against which a merge commit is picked.
+
+    ``brings``: as for `MovesHead`.
+    """
 
     verb: str
     revisions: tuple[str, ...]
     mainline: int = 1
     may_conflict: bool = True
+    brings: str = field(default=UNKNOWN_REVISION, compare=False)
 
 
 @dataclass(frozen=True)
@@ -271,9 +279,10 @@ class Configures:
 
 @dataclass(frozen=True)
 class Administers:
-    """A command of ours that is the person's to run."""
+    """A command of ours that is the person's to run. ``arguments``: all of its words after the program."""
 
     verb: Literal["allow", "comment", "seen", "uninstall"]
+    arguments: tuple[str | None, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)

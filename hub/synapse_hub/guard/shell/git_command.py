@@ -320,7 +320,7 @@ def _switch(words: GitWords) -> Effects:
 
 def _symbolic_ref(words: GitWords) -> Effects:
     if words.revision(0) == "HEAD" and words.revision(1):
-        yield MovesHead("switch", words.revision(1).removeprefix("refs/heads/"))
+        yield MovesHead("switch", words.revision(1).removeprefix("refs/heads/"), checks_files=False)
 
 
 def _bisect(words: GitWords) -> Effects:
@@ -358,7 +358,7 @@ def _rebase(words: GitWords) -> Effects:
         is_plain = len(words.operands) < 2 and not words.has("i", "interactive", "onto", "root", "x", "exec")
         stash = _stash_around(words, words.revision(0) or "@{upstream}", is_plain=is_plain)
         yield from _autostash(words, "rebase.autostash", stash)
-        yield MovesHead("rebase")
+        yield MovesHead("rebase", brings=stash.reapplied_after)
         yield Requires("clean checkout")
 
 
@@ -378,7 +378,7 @@ def _pull(words: GitWords) -> Effects:
         yield from _autostash(words, "merge.autostash", stash)
         if not words.has("autostash", "no-autostash", "no-rebase", "rebase", "ff-only"):
             yield IfConfigured("pull.rebase", IfConfigured("rebase.autostash", stash))
-    yield MovesHead("pull", source)
+    yield MovesHead("pull", source, brings=stash.reapplied_after)
 
 
 def _merge(words: GitWords) -> Effects:
@@ -386,12 +386,14 @@ def _merge(words: GitWords) -> Effects:
         yield from _in_progress(words)
         return
     revisions = tuple(word or UNKNOWN_REVISION for word in words.operands) or ("@{upstream}",)
+    brings = UNKNOWN_REVISION
     if words.verb == "merge":
         stash = _stash_around(words, revisions[0], is_plain=len(revisions) == 1)
+        brings = stash.reapplied_after
         yield from _autostash(words, "merge.autostash", stash)
     mainline = "" if words.verb == "merge" else words.value("m", "mainline")
     usual = not words.has(*_STRATEGIES, "ff-only")
-    yield Merges(words.verb, revisions, int(mainline) if mainline.isdecimal() else 1, usual)
+    yield Merges(words.verb, revisions, int(mainline) if mainline.isdecimal() else 1, usual, brings)
 
 
 # ---- branches ----

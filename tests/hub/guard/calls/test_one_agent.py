@@ -64,6 +64,7 @@ def test_a_yes_to_a_switch_lasts_for_the_turn_while_the_edits_are_unchanged(box,
     agent.run("git switch main", yes=True)
     agent.event("Stop")
     agent.event("UserPromptSubmit", prompt="another chore")
+    sh(box, "echo typing >>src/b.py; synapse-git diff; git checkout -q src/b.py")
     assert agent.dry_run("git switch feat").decision == "ask"
     agent.run("git switch feat", yes=True)
     assert SimulatedAgent.started(box, box.cwd).dry_run("git switch main").decision != "allow"

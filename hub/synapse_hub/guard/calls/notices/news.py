@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from functools import partial
 
@@ -9,7 +10,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.notices import failed_edits, wording
+from synapse_hub.guard.calls.notices import failed_edits, moved_edits, wording
 from synapse_hub.guard.calls.notices.briefing import Briefing
 from synapse_hub.guard.calls.notices.claim_notices import ClaimNotices
 from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
@@ -22,10 +23,11 @@ from synapse_hub.guard.dialects.agent_event import Dialect, Moment
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions import mail_delivery, tokens
 from synapse_hub.guard.transport import receipts
-from synapse_hub.guard.work import sync_points
+from synapse_hub.guard.work import prompts, sync_points
 
 _EDIT_WAS_MADE = "Your edit was made."
 _MAX_SESSIONS = 1000
+_SWITCH = re.compile(r"\b(switch|checkout)\b")
 
 
 class News:
@@ -49,6 +51,27 @@ class News:
             with suppress(CheckoutError):  # the next call reports a broken history
                 sync_points.sync_repositories(histories, [run.home])
                 self._reports.report(histories.of(run.home), at_once=True)
+
+    def after_prompt(self, run: HookRun) -> None:
+        """Remember the checkout, once a prompt of the person has begun a turn."""
+        if run.home and run.event.prompt and not run.event.subagent:
+            with suppress(CheckoutError):  # without the record, a switch asks
+                prompts.record(self._guard.work.checkout(run.home).recorder, run.home, run.agent)
+
+    def for_person(self, run: HookRun, dialect: Dialect) -> list[str]:
+        """The line about a turn that ends on another branch.
+
+        A program that shows no text of hooks gets it after the switch, so that its agent can pass it on.
+        """
+        event = run.event
+        if dialect.shown:
+            is_due = event.moment is Moment.TURN_END and not event.subagent
+        else:
+            is_due = event.moment is Moment.AFTER and bool(_SWITCH.search(event.command))
+        with suppress(CheckoutError):
+            if is_due and (line := moved_edits.other_branch(self._guard, run)):
+                return [f"synapse-git: {line}"]
+        return []
 
     def collect(self, run: HookRun, dialect: Dialect) -> list[str]:
         """The lines for the agent, each only once. What does not fit waits for the next hook. Raises: SynapseError."""

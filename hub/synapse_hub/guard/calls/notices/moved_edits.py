@@ -1,0 +1,64 @@
+"""Say where the person's edits are, if a switch or a stash has left them somewhere else.
+
+Functions may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base import texts
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.storage.store import FileSet
+from synapse_git.repo import refs
+from synapse_git.views import stashed_work
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.rules import stakes
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.work import prompts
+from synapse_hub.watch.repository_history import RepositoryHistory
+
+
+def left_in_stash(history: RepositoryHistory, agent: str, began: float) -> list[str]:
+    """Notices for an agent whose call, begun at that Unix time, has not brought the edits back."""
+    store = history.store
+    notices = []
+    for left in stashed_work.not_popped(store):
+        if left.last.at < began or not left.last.writer.may_be(agent):
+            continue
+        if advice := stashed_work.way_back(history.common_dir, left):
+            notices.append(f"synapse-git: This call left {stakes.persons_edits(left.paths)} in the stash. {advice}")
+    for left in stashed_work.in_conflict(store, history.common_dir):
+        if left.last.at >= began and left.last.writer.may_be(agent):
+            notices.append(
+                f"synapse-git: This call left {stakes.persons_edits(left.paths)} in a conflict. "
+                "Keep the user's lines when you resolve it. The stash still has a copy."
+            )
+    return notices
+
+
+def other_branch(guard: Guard, run: HookRun) -> str:
+    """One line for the person if their edits are on another branch than at the prompt, else ''."""
+    if run.home is None:
+        return ""
+    recorder = guard.work.checkout(run.home).recorder
+    prompt = prompts.of_turn(recorder.store, run.agent)
+    if prompt is None or prompt.worktree != recorder.id:
+        return ""
+    before, now = os.fsdecode(prompt.branch), refs.branch(run.home.git_dir)
+    if before == now:
+        return ""
+    edited = []
+    for path, state in recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items():
+        if state.base and any(YOU in owner.candidates for owner in state.ownership.owners):
+            edited.append(path)
+    if not edited:
+        return ""
+    return (
+        f"The checkout has moved from {_named(before)} to {_named(now)}, "
+        f"with the uncommitted edits in {stakes.paths(sorted(edited))}."
+    )
+
+
+def _named(branch: str) -> str:
+    return texts.said(branch) or "a detached HEAD"

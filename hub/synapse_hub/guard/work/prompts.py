@@ -1,0 +1,80 @@
+"""Remember the checkout as it was at the person's prompt, to tell what has changed since.
+
+Functions may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+import os
+
+import msgspec
+
+from synapse_git.history.lines.writers import YOU, Writer
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.store import FileSet, Store
+from synapse_git.repo import git, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
+
+_KIND = "prompt-1"
+
+
+class Prompt(msgspec.Struct, frozen=True):
+    """``at``: the start of its turn, in Unix seconds. ``last_entry``: the history's newest id then.
+
+    ``branch``: what the history's ``worktree`` had checked out, empty for a detached HEAD.
+    """
+
+    at: float
+    last_entry: int
+    worktree: int
+    branch: bytes
+
+
+def record(recorder: Recorder, here: Checkout, session: str) -> None:
+    """Note that a prompt began the session's newest turn. Call it after a sync point."""
+    store = recorder.store
+    if turn := turns.newest(store, session):
+        branch = os.fsencode(refs.branch(here.git_dir))
+        prompt = Prompt(turn.start, store.newest_entry_id(), recorder.id, branch)
+        store.put_fact(_KIND, turn.agent, msgspec.msgpack.encode(prompt))
+
+
+def of_turn(store: Store, agent: str) -> Prompt | None:
+    """The prompt of the agent's newest turn; None if no hook reported one in this repository."""
+    turn = turns.newest(store, agent)
+    if turn is None:
+        return None
+    try:
+        prompt = msgspec.msgpack.decode(store.fact(_KIND, turn.agent) or b"", type=Prompt)
+    except msgspec.DecodeError:
+        return None
+    return prompt if prompt.at == turn.start else None
+
+
+def typed_since(recorder: Recorder, here: Checkout, prompt: Prompt) -> set[str]:
+    """The tracked files that the person has changed, or may have, after ``prompt``."""
+    store = recorder.store
+    in_head: dict[str, bool] = {}
+    copied_late = set()
+    count = store.newest_entry_id() - prompt.last_entry
+    for stored in store.recent_entries(recorder.id, after=0.0, among_last=count):
+        entry = stored.entry
+        if entry.late:
+            copied_late.add(stored.path)
+        elif not entry.ignored and _may_be_the_person(entry.writer):
+            in_head[stored.path] = bool(entry.at_head)
+    # A file that is very large, or saved very often, does not get an entry for each save.
+    for path, state in store.files(recorder.id, FileSet.NOT_IGNORED).items():
+        is_newer = state.stamp.changed_ns / 1e9 > prompt.at
+        is_sampled = bool(state.pending) or path in copied_late
+        if is_sampled and is_newer and any(map(_may_be_the_person, state.ownership.owners)):
+            in_head[path] = bool(state.base)
+    new = {path for path in in_head if not in_head[path]}
+    if new:
+        new -= set(git.output(here.root, "ls-files", "-z", "--", *uncommitted.specs(new)).split("\0"))
+    return in_head.keys() - new
+
+
+def _may_be_the_person(writer: Writer) -> bool:
+    return YOU in writer.candidates or writer.how == "background"
