@@ -169,7 +169,13 @@ class TurnWork(Work):
         is_explained = line_owners.owners(lines).isdisjoint(line_owners.FRESH)
         if not is_explained or line_owners.current(lines) != line_owners.current(recorded):
             return False
-        return line_owners.with_only(lines, own.__contains__) == line_owners.with_only(recorded, by(self.agent))
+        in_turns = line_owners.with_only(_without_rejected(lines), own.__contains__)
+        return in_turns == line_owners.with_only(_without_rejected(recorded), by(self.agent))
+
+
+def _without_rejected(lines: Iterable[Line]) -> list[Line]:
+    """Leave out the uncommitted lines that the person has removed. A replay keeps all, and the record only some."""
+    return [line for line in lines if not (line.added_by and PERSON in line.removed_by)]
 
 
 def _last_to_set_mode(first: Blob, writes: Sequence[Write]) -> Writer:

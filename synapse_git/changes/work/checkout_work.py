@@ -260,6 +260,8 @@ class Work:
         self.tree = tree
         self._takers: dict[str, Sequence[str]] = {}
         self._takes_doubtful = True
+        self.corrected_agents: Chosen | None = None
+        self.corrected_paths: set[str] = set()
 
     @classmethod
     def of(cls, recorder: Recorder) -> Work:
@@ -282,6 +284,13 @@ class Work:
         """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
         self._takers |= dict.fromkeys(paths, names)
         self._takes_doubtful = with_doubtful
+
+    def take_corrections(self, chosen: Chosen) -> None:
+        """Count the person's corrections of the chosen agents' lines as theirs. Nothing is stored.
+
+        `corrected_paths` collects the files in which that has made a difference, as they are read.
+        """
+        self.corrected_agents = chosen
 
     def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
         """The paths with changes that `by` leaves out although they may be theirs, by uncertain writer."""
@@ -365,10 +374,19 @@ class Work:
         deleted = cache(self._deleted)
         filtered = cache(lambda: filters.with_clean_filter(self.tree.root, states))
         return [
-            FileWork(path, self._relabelled(path, state), self._mode(state), self.store.blobs.get, deleted, filtered)
+            FileWork(path, self._as_taken(path, state), self._mode(state), self.store.blobs.get, deleted, filtered)
             for path, state in states.items()
             if path not in hidden and not self._is_nobodys(path, state)
         ]
+
+    def _as_taken(self, path: str, state: FileState) -> FileState:
+        state = self._relabelled(path, state)
+        if self.corrected_agents is None:
+            return state
+        ownership = state.ownership.with_corrections_given_to(self.corrected_agents)
+        if ownership != state.ownership:
+            self.corrected_paths.add(path)
+        return replace(state, ownership=ownership)
 
     def _relabelled(self, path: str, state: FileState) -> FileState:
         names = self._takers.get(path) or self._takers.get(glob.escape(path))

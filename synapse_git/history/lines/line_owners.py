@@ -15,10 +15,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.history.lines import line_matching, line_order, line_touch_ups
+from synapse_git.history.lines import line_corrections, line_matching, line_order, line_touch_ups
 from synapse_git.history.lines.line_matching import Hunk, fingerprint, is_significant, unwrapped, without_end
 from synapse_git.history.lines.line_touch_ups import IsRename, JudgeSwap, Swap, TouchUp
-from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, YOU, Writer, Writers
 
 _DECLARATION = re.compile(rb"\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLARATIONS)))
 
@@ -29,12 +29,14 @@ class Line(NamedTuple):
     """``added_by`` is empty for a line of HEAD, and ``removed_by`` for one that is in the file now.
 
     ``touch_up``: the last one that another agent has made to an uncommitted line. The line is still its adder's.
+    ``corrects``: the agent that the person has corrected by adding or removing this line; see `line_corrections`.
     """
 
     text: bytes
     added_by: Writers = NOBODY
     removed_by: Writers = NOBODY
     touch_up: TouchUp | None = None
+    corrects: Writers = NOBODY
 
     @property
     def is_crossing(self) -> bool:
@@ -43,11 +45,15 @@ class Line(NamedTuple):
 
 
 class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A change of ``owners`` that is not in the file any more: the fingerprints of the lines it added and removed."""
+    """A change of ``owners`` that is not in the file any more: the fingerprints of the lines it added and removed.
+
+    ``corrections``: the added lines that had `Line.corrects`, with that.
+    """
 
     owners: Writers
     added: tuple[bytes, ...] = ()
     removed: tuple[bytes, ...] = ()
+    corrections: tuple[tuple[bytes, Writers], ...] = ()
 
     @property
     def size(self) -> int:
@@ -114,7 +120,7 @@ def in_new_file(lines: Iterable[Line], movers: Writers, marks: Writers) -> list[
 
 def added_hunks(lines: Iterable[Line]) -> list[Undone]:
     """What is undone when the file is deleted."""
-    return _grouped(((line.added_by, line.text) for line in lines if line.added_by and not line.removed_by), ())
+    return _grouped((line for line in lines if line.added_by and not line.removed_by), ())
 
 
 def removed_hunks(lines: Sequence[Line]) -> list[Undone]:
@@ -180,6 +186,8 @@ def write(
         segment.follow_merges(writer)
         segment.follow_edits(writer, exact=exact)
         segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
+        if YOU in writer.candidates:
+            segment.mark_corrections(lines)
         result += [*lines[done : segment.low], *segment.lines(writer)]
         undone += [] if exact else segment.undone()
         done = segment.high
@@ -229,7 +237,7 @@ def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes
         added = _still_uncommitted(old[at_old:old_end])
         result += _with_originals(added, unknown) if len(adders) > 1 else [*unknown, *added]
         if old_end < len(old):
-            result.append(Line(gone[gone_end], NOBODY, old[old_end].removed_by))
+            result.append(Line(gone[gone_end], NOBODY, old[old_end].removed_by, corrects=old[old_end].corrects))
         at_old, at_gone = old_end + 1, gone_end + 1
     return result
 
@@ -271,7 +279,9 @@ def fresh_change(lines: Iterable[Line]) -> tuple[Counter[bytes], Counter[bytes]]
 def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] = ()) -> list[Line]:
     """Give the fresh changes to ``writers``, except those that bring back one of ``returned``."""
     adders, removers = defaultdict[bytes, list[Writers]](list), defaultdict[bytes, list[Writers]](list)
+    corrections: dict[bytes, Writers] = {}
     for hunk in returned:
+        corrections.update(hunk.corrections)
         for text in hunk.added:
             adders[text].append(hunk.owners)
         for text in hunk.removed:
@@ -283,14 +293,13 @@ def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] =
         waiting = earlier.get(fingerprint(text)) if earlier else None
         return marks - FRESH | (waiting.pop(0) if waiting else writers)
 
-    return [
-        line._replace(
-            added_by=owned(line.added_by, line.text, adders), removed_by=owned(line.removed_by, line.text, removers)
-        )
-        if line.added_by or line.removed_by
-        else line
-        for line in lines
-    ]
+    def settled(line: Line) -> Line:
+        if corrections and line.added_by >= FRESH:
+            line = line._replace(corrects=corrections.get(fingerprint(line.text), line.corrects))
+        added_by = owned(line.added_by, line.text, adders)
+        return line._replace(added_by=added_by, removed_by=owned(line.removed_by, line.text, removers))
+
+    return [settled(line) if line.added_by or line.removed_by else line for line in lines]
 
 
 def _with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[Line]:
@@ -358,7 +367,7 @@ def _realigned(lines: list[Line]) -> Written:
     if after.total() >= before.total() or any(is_significant(line.text) for line in invented):
         return Written(lines, [])
     cancelled = [line for line in (before - after).elements() if line.text in doubled]
-    added = ((line.added_by, line.text) for line in cancelled if line.added_by and not line.added_by & FRESH)
+    added = (line for line in cancelled if line.added_by and not line.added_by & FRESH)
     back = ((line.removed_by, line.text) for line in cancelled if line.removed_by - FRESH)
     return Written(aligned, _grouped(added, back))
 
@@ -427,6 +436,7 @@ class _Segment:
         self._inherited: dict[int, Writers] = {}
         self._touch_ups: dict[int, TouchUp | None] = {}
         self._edited: set[int] = set()
+        self._corrections = line_corrections.Corrections({}, {})
         self.new_touch_ups: list[TouchUp] = []
 
     def inherit(self, index: int, marks: Writers) -> None:
@@ -436,6 +446,7 @@ class _Segment:
     def take_over(self, index: int, source: _Segment, at: int, writer: Writer) -> None:
         """The new line at ``index`` is the one that leaves ``source`` at ``at``."""
         self.inherit(index, source.old[at].added_by)
+        self._corrections.added[index] = source.old[at].corrects
         self.note_touch_up(writer, [source.old[at]], [index])
         del source.leaving[at]
 
@@ -491,6 +502,7 @@ class _Segment:
         sources = _rewrapped(old_texts, [self.new[at] for at in arriving])
         for index, pieces in sources.items():
             self.inherit(arriving[index], NOBODY.union(*(self.old[leaving[at]].added_by or FRESH for at in pieces)))
+            self._corrections.added[arriving[index]] = NOBODY.union(*(self.old[leaving[at]].corrects for at in pieces))
             for at in pieces:
                 self.leaving.pop(leaving[at], None)
         for old_group, new_group in _wraps(sources):
@@ -524,10 +536,8 @@ class _Segment:
             )
             return
         for at_old, at_new in line_touch_ups.pairs(old_texts, new_texts, is_rename):
-            if _is_foreign(line := self.old[leaving[at_old]], writer):
-                self.inherit(arriving[at_new], line.added_by)
-                self.note_touch_up(writer, [line], [arriving[at_new]])
-                del self.leaving[leaving[at_old]]
+            if _is_foreign(self.old[leaving[at_old]], writer):
+                self.take_over(arriving[at_new], self, leaving[at_old], writer)
 
     def follow_merges(self, writer: Writer) -> None:
         """Lines that are joined into one, as a tool does with imports from one module, were edited and not undone."""
@@ -552,6 +562,7 @@ class _Segment:
         for at_old, at_new in pairs:
             if not _may_take_over(self.old[leaving[at_old]], writer):
                 self.inherit(arriving[at_new], self.old[leaving[at_old]].added_by)
+                self._corrections.added[arriving[at_new]] = self.old[leaving[at_old]].corrects
                 del self.leaving[leaving[at_old]]
             else:
                 self._edited.add(leaving[at_old])
@@ -577,6 +588,15 @@ class _Segment:
                 for index in run:
                     self.inherit(index, marks)
 
+    def mark_corrections(self, lines: Sequence[Line]) -> None:
+        """For a save of the person. ``lines``: the whole file before it."""
+        above = (lines[index] for index in reversed(range(self.low)))
+        below = (lines[index] for index in range(self.high, len(lines)))
+        leaving = {index: self.old[index] for index in self.leaving}
+        arriving = {index: self.new[index] for index in self.arriving}
+        found = line_corrections.find(leaving, arriving, line_corrections.enclosing_agents(above, below))
+        self._corrections = found._replace(added=self._corrections.added | found.added)
+
     def lines(self, writer: Writer) -> list[Line]:
         """The new list."""
         result: list[Line] = []
@@ -589,12 +609,13 @@ class _Segment:
                 result += filter(None, (self._removed(index, writer) for index in old[old_done:old_cut]))
                 result += map(self._added, new[new_done:new_cut])
             if old_end < len(self.old):
-                result.append(self.old[old_end]._replace(removed_by=NOBODY))
+                result.append(_revived(self.old[old_end]))
             at_old, at_new = old_end + 1, new_end + 1
         return result
 
     def _added(self, index: int) -> Line:
-        return Line(self.new[index], self._inherited.get(index, FRESH), NOBODY, self._touch_ups.get(index))
+        corrects = self._corrections.added.get(index, NOBODY)
+        return Line(self.new[index], self._inherited.get(index, FRESH), NOBODY, self._touch_ups.get(index), corrects)
 
     def _removed(self, index: int, writer: Writer) -> Line | None:
         """An uncommitted line stays in the list only if another writer has built on it."""
@@ -602,14 +623,20 @@ class _Segment:
         if line.removed_by:
             return line
         built_on = index in self._edited and any(owner.candidates != writer.candidates for owner in line.added_by)
-        return line._replace(removed_by=FRESH) if built_on or not line.added_by else None
+        if line.added_by and not built_on:
+            return None
+        return line._replace(removed_by=FRESH, corrects=self._corrections.removed.get(index, line.corrects))
 
     def undone(self) -> list[Undone]:
         gone = [self.old[index] for index in self.leaving if index not in self._edited]
         return _grouped(
-            ((line.added_by, line.text) for line in gone if line.added_by),
+            (line for line in gone if line.added_by),
             ((_removers(self.old, index), self.old[index].text) for index in self._revived.values()),
         )
+
+
+def _revived(line: Line) -> Line:
+    return line._replace(removed_by=NOBODY) if line.added_by else Line(line.text, touch_up=line.touch_up)
 
 
 def _is_foreign(line: Line, writer: Writer) -> bool:
@@ -723,9 +750,16 @@ def _follow_redeclarations(segments: Sequence[_Segment], writer: Writer) -> None
                 target.take_over(index, source, at, writer)
 
 
-def _grouped(added: Iterable[tuple[Writers, bytes]], removed: Iterable[tuple[Writers, bytes]]) -> list[Undone]:
+def _grouped(added: Iterable[Line], removed: Iterable[tuple[Writers, bytes]]) -> list[Undone]:
     groups = defaultdict[Writers, tuple[list[bytes], list[bytes]]](lambda: ([], []))
-    for side, lines in enumerate((added, removed)):
-        for marks, text in lines:
-            groups[marks][side].append(fingerprint(text))
-    return [Undone(marks, tuple(adds), tuple(removes)) for marks, (adds, removes) in groups.items()]
+    corrections = defaultdict[Writers, list[tuple[bytes, Writers]]](list)
+    for line in added:
+        groups[line.added_by][0].append(fingerprint(line.text))
+        if line.corrects:
+            corrections[line.added_by].append((fingerprint(line.text), line.corrects))
+    for marks, text in removed:
+        groups[marks][1].append(fingerprint(text))
+    return [
+        Undone(marks, tuple(adds), tuple(removes), tuple(corrections[marks]))
+        for marks, (adds, removes) in groups.items()
+    ]

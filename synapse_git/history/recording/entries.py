@@ -171,7 +171,7 @@ def _without_formatting(hunks: list[Undone], draft: Draft, *, reset: bool) -> li
         # Brackets and blank lines stay in the hunk, so that they come back to its owner with the other lines.
         added = tuple(text for text in hunk.added if not is_significant(text) or gained(text) < 0)
         removed = tuple(text for text in hunk.removed if not is_significant(text) or gained(text) > 0)
-        rest.append(Undone(hunk.owners, added, removed))
+        rest.append(replace(hunk, added=added, removed=removed))
     return [hunk for hunk in rest if hunk.size]
 
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.line_touch_ups import JudgeSwap, TouchUp
-from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, PERSON, Chosen, Writer, Writers
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.repo import lfs
 
@@ -206,6 +206,7 @@ class Run(msgspec.Struct, frozen=True, omit_defaults=True):
     removed_by: Writers = NOBODY
     texts: tuple[bytes, ...] = ()
     touch_up: TouchUp | None = None
+    corrects: Writers = NOBODY
 
 
 class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -220,9 +221,9 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         if owned.lines is None:
             return cls(None, owned.whole, owned.removals)
         runs = []
-        for (added_by, removed_by, touch_up), group in groupby(owned.lines, lambda line: line[1:]):
+        for (added_by, removed_by, touch_up, corrects), group in groupby(owned.lines, lambda line: line[1:]):
             texts = tuple(line.text for line in group)
-            runs.append(Run(len(texts), added_by, removed_by, texts if removed_by else (), touch_up))
+            runs.append(Run(len(texts), added_by, removed_by, texts if removed_by else (), touch_up, corrects))
         return cls(tuple(runs), owned.whole)
 
     @property
@@ -243,9 +244,26 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         at = 0
         for run in self.runs:
             run_texts = run.texts or texts[at : at + run.count]
-            lines += [Line(text, run.added_by, run.removed_by, run.touch_up) for text in run_texts]
+            lines += [Line(text, run.added_by, run.removed_by, run.touch_up, run.corrects) for text in run_texts]
             at += 0 if run.texts else run.count
         return Owned(lines, self.whole)
+
+    def with_corrections_given_to(self, chosen: Chosen) -> Ownership:
+        """As if the chosen agents had made the person's corrections of their lines."""
+        if self.runs is None:
+            return self
+        runs = []
+        for run in self.runs:
+            agents = frozenset(filter(chosen, run.corrects))
+            if not agents:
+                runs.append(run)
+                continue
+            added_by = agents if run.added_by == {PERSON} else run.added_by
+            removed_by = agents if run.removed_by == {PERSON} else run.removed_by
+            # A writer's edit of its own line leaves no trace of the earlier text.
+            if not (any(map(chosen, added_by)) and any(map(chosen, removed_by))):
+                runs.append(replace(run, added_by=added_by, removed_by=removed_by))
+        return replace(self, runs=tuple(runs))
 
     def relabelled(self, relabel: Callable[[Writer], Writer]) -> Ownership:
         def changed(marks: Iterable[Writer]) -> Writers:
@@ -257,7 +275,14 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
             return replace(touch_up, by=changed(touch_up.by), earlier=tuple(map(of_touch_up, touch_up.earlier)))
 
         runs = [
-            Run(run.count, changed(run.added_by), changed(run.removed_by), run.texts, of_touch_up(run.touch_up))
+            Run(
+                run.count,
+                changed(run.added_by),
+                changed(run.removed_by),
+                run.texts,
+                of_touch_up(run.touch_up),
+                changed(run.corrects),
+            )
             for run in self.runs or ()
         ]
         removals = tuple(replace(hunk, owners=changed(hunk.owners)) for hunk in self.removals)
