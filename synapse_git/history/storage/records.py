@@ -97,6 +97,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``moved``: Git only moved lines, so the change is in no turn.
     ``discarded_by_move``: HEAD moved to other commits, and the writer's part is only that all of ``before`` is gone.
     ``unnamed``: work was lost when an agent's command reset or deleted the file without naming it.
+    ``correction``: the person has edited an agent's lines away on purpose. Only `recover` of that file finds them.
     """
 
     at: float
@@ -127,6 +128,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     moved: Move = ""
     discarded_by_move: bool = False
     unnamed: bool = False
+    correction: bool = False
 
     @property
     def author(self) -> Writer:

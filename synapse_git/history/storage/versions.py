@@ -97,6 +97,8 @@ def removed(store: Store, *, generated: bool = False) -> Iterator[Version]:
     """What each loss or removal took, unless that is back; newest first. ``generated``: also what is not listed."""
     roots = {one.id: one.root for one in store.worktrees()}
     for one in store.removals():
+        if one.entry.correction and not generated:
+            continue
         is_wanted = generated or not (_is_generated(one.entry) or one.entry.deliberate)
         if one.entry.before and (one.entry.victims or (is_wanted and _is_listed_removal(one.entry))):
             version = before(store, roots[one.worktree], one)

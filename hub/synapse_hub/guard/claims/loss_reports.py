@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable, Collection
 from functools import partial
 
+from msgspec.structs import replace
+
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.errors import SynapseError
@@ -107,10 +109,10 @@ class LossReports:
             notices.post(loss, "stashed")
             _mark(history, loss.entries, Status.OPEN)
             return
-        if rejected := rejections.rejected(history, self._sessions, loss, listeners):
-            notices.post(loss._replace(entries=rejected), "rejected")
-            _mark(history, rejected, Status.OPEN)
-            loss = loss._replace(entries=[stored for stored in loss.entries if stored not in rejected])
+        for meant, entries in rejections.deliberate(history, self._sessions, loss, listeners).items():
+            notices.post(loss._replace(entries=entries), meant)
+            _mark_deliberate(history, entries, meant)
+            loss = loss._replace(entries=[stored for stored in loss.entries if stored not in entries])
         if loss.entries and not listeners and (approved := self._approved(loss)):
             _mark(history, approved, Status.OPEN)
             self._log(loss._replace(entries=approved), restored=False)
@@ -188,3 +190,13 @@ class LossReports:
 
 def _mark(history: RepositoryHistory, entries: Collection[Stored], status: Status) -> None:
     history.store.set_status([stored.id for stored in entries], status)
+
+
+def _mark_deliberate(history: RepositoryHistory, entries: Collection[Stored], view: LossView) -> None:
+    """They need nobody. `recover` still lists the files that were deleted, reset or overwritten."""
+    with history.store.transaction():
+        for stored in entries:
+            if view == "corrected" and not stored.entry.removal:
+                entry = replace(stored.entry, correction=True)
+                history.store.put_entry(stored.worktree, stored.path, entry, replaces=stored.id)
+        _mark(history, entries, Status.OPEN)

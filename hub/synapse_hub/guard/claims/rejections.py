@@ -1,35 +1,53 @@
-"""Tell a change that the person has rejected from a loss."""
+"""Tell a change that the person has rejected or corrected from a loss."""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 
 from synapse_git.agents import agent_tasks
 from synapse_git.base import repo_paths
 from synapse_git.history.recording.losses.rewinds import REWIND
+from synapse_git.history.recovery import stale_saves
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage.records import STASH_DROP
 from synapse_git.history.storage.store import Stored
 from synapse_git.repo import git, uncommitted
+from synapse_hub.guard.sessions.notice_kinds import LossView
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 
-def rejected(history: RepositoryHistory, sessions: Sessions, loss: Loss, listeners: Sequence[str]) -> list[Stored]:
-    """The entries of ``loss`` that put a file back exactly to HEAD or the index, while no agent could have done it.
+def deliberate(
+    history: RepositoryHistory, sessions: Sessions, loss: Loss, listeners: Sequence[str]
+) -> dict[LossView, list[Stored]]:
+    """The entries of ``loss`` that the person has meant: ``rejected`` files, and ``corrected`` lines.
 
-    ``listeners``: the live agents whose work it was. They must have been idle. Raises: CheckoutError.
+    The others may be accidents: a discard during a turn, or a save from a stale buffer.
+    ``listeners``: the live agents whose work it was. Raises: CheckoutError.
     """
-    if loss.writer.agents or not listeners or loss.reason == STASH_DROP:
-        return []
+    found = defaultdict[LossView, list[Stored]](list)
+    if loss.writer.agents or loss.reason == STASH_DROP:
+        return found
+    reset = {stored.id for stored in _put_back(loss.root, loss.entries)}
+    was_idle = _was_idle(history, sessions, loss, listeners)
+    for stored in loss.entries:
+        if stored.id in reset or not stored.entry.after.size:
+            if was_idle:
+                found["rejected"].append(stored)
+        elif not stale_saves.may_be_stale(history.store, stored):
+            found["corrected"].append(stored)
+    return found
+
+
+def _was_idle(history: RepositoryHistory, sessions: Sessions, loss: Loss, listeners: Sequence[str]) -> bool:
+    """Were ``listeners`` between turns at the time of ``loss``, and did no agent's call run?"""
     began = min(stored.entry.at for stored in loss.entries)
     for name in listeners:
         task = agent_tasks.of(sessions.env, name)
         if task is None or task.working or task.since > began:
-            return []
-    if history.calls.open(lambda call: call.began <= began and not call.follow_up):
-        return []
-    return _put_back(loss.root, loss.entries)
+            return False
+    return not history.calls.open(lambda call: call.began <= began and not call.follow_up)
 
 
 def rewound(root: str, agent: str, entries: Sequence[Stored]) -> list[str]:

@@ -60,7 +60,7 @@ def test_the_hub_restores_what_an_agent_took_from_another_if_told_to(box, repo, 
     assert "It was put back at once" in other.heard() and "It was put back at once" in owner.heard_by_next_call()
     assert lost(box).keys() == {"notes"}
     box.done("git", "checkout", "-q", "src")
-    assert "Somebody has taken away your uncommitted work in src/a.py" in owner.heard_by_next_call()
+    assert "Your uncommitted work in src/a.py is gone" in owner.heard_by_next_call()
     assert (repo / "src/a.py").read_text() == "a = 1\n"
 
 

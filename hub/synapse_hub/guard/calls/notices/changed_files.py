@@ -16,8 +16,9 @@ from synapse_git.history.storage.store import Stored
 from synapse_hub.guard.sessions.notice_files import Bookmark
 from synapse_hub.guard.sessions.registry import Sessions
 
-# In one period an agent hears of each file once, and of this many files.
+# In one period an agent hears of each file once, and of this many files. The person's changes may be corrections.
 _MAX_FILES = 4
+_MAX_FILES_OF_PERSON = 20
 
 
 class ChangedFiles:
@@ -43,14 +44,20 @@ class ChangedFiles:
         self._begin_period_if_due()
         bookmark = self._bookmark
         is_first, clauses = not bookmark.changed_files, []
+        has_persons_change = False
         for path, changes in by_path.items():
-            has_room = path not in bookmark.changed_files and len(bookmark.changed_files) < _MAX_FILES
+            is_by_person = any(not change.writer.agents for change in changes)
+            limit = _MAX_FILES_OF_PERSON if is_by_person else _MAX_FILES
+            has_room = path not in bookmark.changed_files and len(bookmark.changed_files) < limit
             if has_room and (clause := _describe(recorder, path, changes)):
                 clauses.append(clause)
+                has_persons_change |= is_by_person
                 bookmark.changed_files |= {path}
         known = bookmark.changed_files.intersection(by_path)
         self._sessions.notices.cover(self._agent, "change", recorder.store, recorder.tree.root, known)
         advice = " You work there too: read it again before you edit it." if is_first else ""
+        if has_persons_change:
+            advice += " Keep the user's changes."
         return [f"synapse-git: {'; '.join(clauses)}.{advice}"] if clauses else []
 
     def _concerns_agent(self, entry: Entry) -> bool:

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import assert_never
 
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recovery import losses
+from synapse_git.history.recovery import losses, stale_saves
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.recovery.reversal import Reversals
@@ -23,12 +24,13 @@ _PUT_BACK = "It was put back at once"
 # The limits of the trial merges. For more files the command names a directory.
 _MAX_TRIED_FILES = 10
 _MAX_TRIED_BYTES = 200_000
+_MAX_NAMED_FILES = 20
 
 
 def rejection(files: str) -> str:
     return (
         f"Your uncommitted changes in {files} are gone: the user has probably rejected them. "
-        "Do not redo them unless you are asked to."
+        "Keep it that way. Do not redo them unless you are asked to."
     )
 
 
@@ -66,12 +68,20 @@ def _as_it_stands(store: Store, notice: LinesLost) -> Loss:
 
 
 def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
-    who = " or ".join(loss.writer.agents) or "Somebody"
+    who = " or ".join(loss.writer.agents) or "The user"
     match notice.view:
         case "stashed":
             return f"{who} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."
         case "rejected":
             return rejection(loss.files())
+        case "corrected":
+            return f"The user has removed or replaced lines of yours in {_places(store, loss)}. Keep it that way."
+        case "taken" if not loss.writer.agents:
+            return (
+                f"Your uncommitted work in {loss.files()} is gone, by a save or a discard outside of any agent. "
+                "That may be an accident, so ask the user before you redo it. If they want it back, they find the "
+                "command in `synapse-git status`."
+            )
         case "taken":
             how = f" ({loss.reason})" if loss.reason else ""
             way = _PUT_BACK if notice.restored else _way_back(store, notice.common_dir, loss)
@@ -91,6 +101,17 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
             return f"{what} Unless you were asked to discard it, {remedy}. {_way_back(store, notice.common_dir, loss)}"
         case _:
             assert_never(notice.view)
+
+
+def _places(store: Store, loss: Loss) -> str:
+    """Such as ``a.py (at line 3, 9)``."""
+    named = []
+    for stored in loss.entries[:_MAX_NAMED_FILES]:
+        place = repo_paths.show(stored.path)
+        if numbers := stale_saves.places(store, stored.entry):
+            place += f" (at line {texts.few([*map(str, numbers)])})"
+        named.append(place)
+    return texts.few(named, _MAX_NAMED_FILES, len(loss.entries))
 
 
 def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
