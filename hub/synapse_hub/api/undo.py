@@ -12,7 +12,6 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.undo import request as undo_request
-from synapse_git.changes.work.checkout_work import is_called
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
@@ -46,8 +45,6 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(body.root)))
     if not os.path.isabs(root) or "\0" in root or not body.writer:
         raise Rejected("INVALID_REQUEST", "root must be an absolute path, and writer a name")
-    if body.agent and not is_called(body.writer, body.agent):
-        raise Rejected("NOT_OWNER", "an agent may undo only its own changes")
     if body.agent and body.with_doubtful:
         raise Rejected("NOT_OWNER", "a doubtful change may be the user's edit, so only the user may undo it")
     if min(body.turn, body.since) < 0 or sum(map(bool, (body.last, body.turn, body.since))) > 1:

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from synapse_git.agents import later_sessions
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.history.storage import activity
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.core.refusals import Rejected
 from synapse_hub.watch.histories import Histories
 
 
@@ -22,8 +25,10 @@ class Undoing(NamedTuple):
     after: Callable[[Checkout, Request, Outcome, float], None]
 
     def undo(self, root: str, request: Request) -> Outcome:
-        """Not for the event loop. Raises: SynapseError."""
+        """Not for the event loop. Raises: Rejected, SynapseError."""
         here, began = self.checkout_at(root), time.time()
+        if request.actor and not later_sessions.may_act_for(request.actor, request.writer, here.outer.root, os.environ):
+            raise Rejected("NOT_OWNER", "an agent may undo only its own changes, and those of an earlier session")
         outcome = _undo_in(self.histories, here, request)
         self.after(here, request, outcome, began)
         return outcome

@@ -55,6 +55,8 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
     """
     work = Work.of(recorder)
     work.take_uncertain([request.writer], request.pathspecs, with_doubtful=False)
+    if request.is_move and request.actor:
+        work.take_corrections(request.selects)
     with index.locked(work.tree, _LOCK_PATIENCE_S):
         _copy_large_files(recorder, work, request, cause_of)
         _repair_copies(work, request)

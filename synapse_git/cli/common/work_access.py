@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, later_sessions
 from synapse_git.base import read_access, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
 from synapse_git.changes.turns import whereabouts
@@ -117,17 +117,35 @@ def acting_agent(context: Context) -> str:
     return agent_names.who(None, context.hub, context.checkout.outer.git_dir)
 
 
-def check_own(context: Context, writer: str, own: CommandLine) -> None:
-    """Raises: Refused, if an agent names another writer. ``own``: the same command for its own changes."""
+def may_act_for(context: Context, work: Work, writer: str) -> bool:
+    """May the caller commit or undo the changes of ``writer``? The person always may."""
     agent = acting_agent(context)
-    if agent and not is_called(writer, agent):
-        whose = "the user's" if writer == YOU else f"{texts.said(writer)}'s"
-        verb = own.words[0]
-        raise output.refused(
-            "NOT_OWNER",
-            f"those changes are {whose}, and an agent may {verb} only its own",
-            f"Ask the user. To {verb} your own: {own}",
-        )
+    root = work.tree.root if is_elsewhere(context, work) else context.checkout.outer.root
+    return not agent or later_sessions.may_act_for(agent, writer, root, context.hub)
+
+
+def check_own(context: Context, work: Work, writer: str, typed: CommandLine, own: CommandLine) -> None:
+    """Raises: Refused, unless the caller `may_act_for` the writer. ``own``: ``typed`` for the agent's own changes."""
+    if may_act_for(context, work, writer):
+        return
+    verb = own.words[0]
+    raise output.refused(
+        "NOT_OWNER",
+        f"those changes are {called(context, writer)}'s, and an agent may {verb} only its own, "
+        "and what an earlier session has left in its checkout",
+        f"Ask the user to run `{for_user(context, work, typed)}`. To {verb} your own: {own}",
+    )
+
+
+def for_user(context: Context, work: Work, typed: CommandLine) -> CommandLine:
+    """An agent's command as the user can type it, in any directory."""
+    return for_worktree(context, work, typed, work.tree.root)._replace(directory=work.tree.root)
+
+
+def take_corrections(context: Context, work: Work, writers: Sequence[str]) -> None:
+    """If an agent acts, the user's corrections count as changes of the ``writers`` whose lines they correct."""
+    if acting_agent(context):
+        work.take_corrections(by(*writers))
 
 
 def is_known(context: Context, work: Work, writer: str) -> bool:

@@ -76,7 +76,8 @@ def commit(
 
     It runs `git commit`, so hooks, signing and filters work as usual. New files are included, staged or not.
     Others' staged changes stay staged. An agent may commit its own changes, what an ended session has left, and the
-    changes of an idle agent in a file where one of the two has rewritten lines of the other.
+    changes of an idle agent in a file where one of the two has rewritten lines of the other. An agent's commit
+    includes the user's corrections of its lines.
 
     \b
       synapse-git commit -m "Add login"                         # your own
@@ -103,17 +104,15 @@ def commit(
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
-        if not turns:  # adopted lines are in none of the adopter's turns
-            writers = commit_left_overs.adopt_named(context, work, writers, pathspecs)
-            call = call._replace(writers=writers)
         for writer in writers:
             if turns or not _is_joined(context, work, writer, writers, pathspecs):
-                work_access.check_own(context, writer, call.of([]))
+                work_access.check_own(context, work, writer, call.line, call.of([]))
         names = [*writers] or [own_writer(context, work)]
         request = commit_plan.Request(names, pathspecs, force=force)
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
-        else:
+        work_access.take_corrections(context, work, names)
+        if not turns:
             work.take_uncertain(names, pathspecs)
             commit_left_overs.adopt_needed(context, work, request)
         invocation = Invocation(options, env, edits, context.json)
@@ -124,6 +123,7 @@ def commit(
         by_name = None if turns else call.without_message().line  # an uncertain line is in no turn
         work_access.mention_uncertain(context, work, names, pathspecs, by_name)
         work_access.mention_submodules(work, names, pathspecs, call.line)
+        commit_left_overs.mention(context, work, (), call.without_message())
 
 
 def _only_agent(names: Sequence[str]) -> str:
@@ -234,6 +234,7 @@ def _refused(detail: str, fix: str) -> Refused:
 def _report(context: Context, work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: Outcome) -> None:
     planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
     chosen = by(*names)
+    corrected = [part.file.path for part in planned if part.file.path in work.corrected_paths]
     if context.json:
         files = [
             {
@@ -246,6 +247,8 @@ def _report(context: Context, work: Work, names: Sequence[str], plan: commit_pla
         ]
         unstaged = [{"path": repo_paths.to_wire(path), "blob": blob} for path, blob in outcome.unstaged]
         extra: dict[str, object] = {"unstaged": unstaged} if unstaged else {}
+        if corrected:
+            extra["corrected"] = repo_paths.paths_to_wire(corrected)
         if unchecked_paths:
             extra["unchecked"] = repo_paths.paths_to_wire(unchecked_paths)
         output.structure({"commit": outcome.commit, "writers": names, "files": files} | extra)
@@ -263,6 +266,8 @@ def _report(context: Context, work: Work, names: Sequence[str], plan: commit_pla
     if touched_up:
         whose = _called(context, NOBODY.union(*touched_up.values()))
         more.append(f"Lines in {output.listed([*touched_up])} were committed with renames or formatting by {whose}.")
+    if corrected:
+        more.append(f"The commit includes the user's corrections of your lines in {output.listed(corrected)}.")
     if unchecked_paths:
         more.append(f"note: {unchecked.note(unchecked_paths)}")
     if any(part.partial for part in planned):

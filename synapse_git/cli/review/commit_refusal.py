@@ -37,10 +37,10 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
     detail = f"the changes of {own} {relation} {others}. {'; '.join(places)}. Nothing was committed"
     if isinstance(work, TurnWork):
         fix = _for_turns(work, request, plan)
-    elif work_access.acting_agent(context):
-        fix = _for_agent(context, work, request, plan, call)
+    elif all(work_access.may_act_for(context, work, name) for name in names_of(plan.others)):
+        fix = _for_owner(context, work, request, plan, call)
     else:
-        fix = _for_person(context, work, request, plan, call)
+        fix = _for_agent(context, work, request, plan, call)
     if all(tie.reason == "name" for tie in plan.ties):
         fix = f"If the name is also defined elsewhere, add --force. {fix}"
     elif any(tie.reason == "unparsed" for tie in plan.ties):
@@ -114,7 +114,8 @@ def _for_turns(work: Work, request: Request, plan: Plan) -> str:
     return f"Add {options} to commit them together, or name only the other files"
 
 
-def _for_person(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
+def _for_owner(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
+    """For a caller who may commit the other changes too."""
     together = _together(context, work, request, plan, call)
     if _can_go_first(work, plan):
         return f"Commit those first, or {together}"

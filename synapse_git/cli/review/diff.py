@@ -11,7 +11,7 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work import patches
-from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, names_of
+from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, matches, names_of
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
@@ -110,7 +110,13 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
 def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
     from synapse_git.changes.commit import planning as commit_plan  # slow to load
 
+    work_access.take_corrections(context, work, [writer])
     ties = commit_plan.missing(work, [writer], pathspecs)
+    if corrected := sorted(path for path in work.corrected_paths if matches(path, pathspecs)):
+        output.message(
+            f"note: the user has corrected these lines in {output.listed(corrected)}. "
+            "This diff lacks the corrections, and `synapse-git commit` includes them"
+        )
     for tie in ties[:_SHOWN_TIES]:
         whose = " and ".join(work_access.called(context, name) for name in names_of(tie.left_out))
         output.message(
@@ -132,7 +138,9 @@ def _text(
     color = "--color" in options
     sections = []
     for name in names:
-        heading = f"# {texts.said(name)}" + ("" if stat else f": {summary(_counts(work, files, name))}")
+        heading = f"# {work_access.called(context, name)}" + (
+            "" if stat else f": {summary(_counts(work, files, name))}"
+        )
         heading = f"\x1b[1;33m{heading}\x1b[m" if color else heading
         section = patches.patch(work, files, by(name), options)
         sections.append(f"{heading}\n".encode() + section if headings else section)

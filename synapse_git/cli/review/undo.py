@@ -49,7 +49,7 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
     WRITER is an agent's name, or `you` for your own edits. An agent's changes are found in any worktree, and are
     removed from both the files and the index. If somebody has built on any of them, nothing is undone: the places
     are listed, and the exit status is 1. The agent is told. `recover` reverses an undo. An agent may undo only its
-    own changes. For a turn, WRITER may be left out where only one agent has turns.
+    own changes, and those of an earlier session. For a turn, WRITER may be left out where only one agent has turns.
 
     \b
       synapse-git undo claude-1                      # all of them
@@ -63,17 +63,19 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
     given = {name: value for name, value in options.items() if value}
     typed = CommandLine(["undo", writer, *_option_words(given)], paths, context.directory_option)
     own = typed._replace(words=["undo", work_access.acting_agent(context), *_option_words(given)])
-    work_access.check_own(context, writer, own)
     if options["with_doubtful"] and work_access.acting_agent(context):
         raise output.refused("NOT_OWNER", "a doubtful change may be the user's edit", f"Ask the user to run: {typed}")
     with work_access.open_work(context) as work:
+        work_access.check_own(context, work, writer, typed, own)
         if not work.store.writable:  # the hub writes no files for a sandbox
-            raise CheckoutError(f"undo cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")
+            fix = f"{texts.OUTSIDE_SANDBOX}. Or ask the user to run: {work_access.for_user(context, work, typed)}"
+            raise CheckoutError(f"undo cannot be used from a sandbox. {fix}")
         if any(choice.values()):
             target = _of_turns(context, work, writer, paths, options, typed)
         else:
             target = _of_all(context, work, writer, paths, typed)
         work = target.work
+        work_access.check_own(context, work, writer, typed, own)  # it may be another worktree now
         body: dict[str, object] = {
             "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(work.tree.root))),
             "writer": writer,

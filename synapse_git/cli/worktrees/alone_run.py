@@ -37,6 +37,7 @@ def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored:
             for writer in writers:
                 work_access.check_known(context, work, writer)
             names = [] if clean else [*dict.fromkeys(writers)] or [own_writer(context, work)]
+            work_access.take_corrections(context, work, names)
             record = partial(work_access.refresh, context, work.store)
             layers = private_copy.layers(work, by(*names), context.env, submodules, record)
             try:
@@ -82,8 +83,10 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
         if elsewhere := [root for root in elsewhere if root != work.tree.root]:
             yield f"there are some in another worktree. To use those, add: -C {work_access.typed_path(elsewhere[0])}"
     for name, paths in work.uncertain(names).items():
-        yield f"the copy lacks changes in {output.listed(paths)} that {texts.said(name)} made"
+        yield f"the copy lacks changes in {output.listed(paths)} that {work_access.called(context, name)} made"
     for layer in layers:
+        if corrected := sorted(layer.content.prefix + path for path in layer.work.corrected_paths):
+            yield f"the copy includes the user's corrections of your lines in {output.listed(corrected)}"
         for part in layer.parts:
             if (others := part.file.others(chosen)) and part.file.divisible_lines is None:
                 path = repo_paths.show(layer.content.prefix + part.file.path)

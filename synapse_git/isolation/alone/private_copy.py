@@ -82,6 +82,8 @@ def layers(
             git_dir = checkout.at(root)
             objects = stack.enter_context(closing(GitObjects(checkout.shared(git_dir))))
             submodule = Work(work.store, numbers[root], WorkingTree(root, git_dir, objects))
+            if work.corrected_agents:
+                submodule.take_corrections(work.corrected_agents)
             in_head = entry.id if entry and path not in moved else ""
             yield from descend(submodule, f"{prefix}{index.argument(path)}/", in_head)
 

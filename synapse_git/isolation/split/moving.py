@@ -22,12 +22,14 @@ from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.work import worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by, names_of
+from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.blobs import blob_id
+from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.replacing import Replacer, Snapshot
 from synapse_git.isolation.alone import own_changes
 from synapse_git.isolation.files import mirror
@@ -82,6 +84,8 @@ def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf
     Of ``request``, only ``writer``, ``actor`` and ``ignores_names`` count. Raises: CheckoutError, OSError.
     """
     work, there = Work.of(origin), Work.of(target)
+    if request.actor:
+        work.take_corrections(by(request.writer))
     commit.check_possible(work.tree)
     if blocked := obstacles(work, request.writer, ignores_names=request.ignores_names):
         raise CheckoutError(f"{_listed([obstacle.path for obstacle in blocked])} cannot be divided any more")
@@ -90,6 +94,8 @@ def move(origin: Recorder, target: Recorder, request: Request, cause_of: CauseOf
     _check_free(there, files)
     _write(there, files)
     _record(target, files, request.writer)
+    for path in work.corrected_paths:
+        _return_corrections(Work.of(origin), there, path)
     if wrong := [file.path for file in files if not file.is_in(_snapshot(there, file.path))]:
         raise CheckoutError(f"{_listed(wrong)} was not fully copied to {there.tree.root}. Nothing was removed here")
     return undo.undo(origin, request._replace(is_move=True), cause_of)
@@ -153,6 +159,25 @@ def _record(target: Recorder, files: Sequence[_File], writer: str) -> None:
         target.record(paths, lambda reading: Cause(owners.get(reading.path, PERSON), call, "split"), paths)
     for owner in {*owners.values()}:
         _give(target, [path for path in owners if owners[path] == owner], owner)
+
+
+def _return_corrections(work: Work, there: Work, path: str) -> None:
+    """Give the corrections in a moved file back to the person, so that discarding them still needs a yes."""
+    original, moved = work.file(path), there.file(path)
+    if not original or not moved or not moved.content:
+        return
+    owned = moved.state.ownership.with_text(line_matching.split(moved.content))
+    if owned.lines is None:
+        return
+    sources = [line for line in original.owned.lines or () if line.added_by and not line.removed_by]
+    lines = list(owned.lines)
+    added = [index for index, line in enumerate(lines) if line.added_by]
+    pairs = line_matching.equal_pairs([line.text for line in sources], [lines[index].text for index in added])
+    for at_source, at_added in pairs:
+        if sources[at_source].corrects:
+            lines[added[at_added]] = sources[at_source]
+    ownership = Ownership.of(owned._replace(lines=lines))
+    there.store.put_file(there.worktree, path, replace(moved.state, ownership=ownership))
 
 
 def _give(recorder: Recorder, paths: Sequence[str], owner: Writer) -> None:

@@ -87,8 +87,12 @@ class Split:
         worktree.check_branch()
         committing.check_possible(self.work.tree)
         commit = worktree.first_commit()
+        if request.agent:
+            self.work.take_corrections(by(request.writer))
         self._check_movable(commit)
         notes = [*self._unchecked_note()]
+        if corrected := sorted(map(repo_paths.show, self.work.corrected_paths)):
+            notes.append(f"the user's corrections of your lines in {texts.few(corrected, _MOST_NAMED)} have moved too")
         paths = [file.path for file in self.work.files()]
         before = _stamps(here.root, paths)
         try:

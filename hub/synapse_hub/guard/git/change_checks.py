@@ -97,7 +97,7 @@ class ChangeChecks:
             has_persons_work = bool(doubtful) or not kinds.isdisjoint({"person", "inherited"})
             scene.authorship.expect_commit(here, has_persons_work=has_persons_work)
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
-        if named:
+        if named and not author.picks_writers:
             remarks.append(f"This commit includes the user's edits in {stakes.paths(named)}.")
         remarks += _on_left_overs(work)
         return remarks, changed

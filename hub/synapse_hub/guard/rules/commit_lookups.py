@@ -8,17 +8,19 @@ from functools import cache
 
 from msgspec.structs import replace
 
+from synapse_git.agents import agent_tasks
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
+from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.work import moves
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules import pathspecs
-from synapse_hub.guard.rules.facts import PERSON, Commit, Fact, Owner, PartialStaging, StagedFile
+from synapse_hub.guard.rules.facts import PERSON, Commit, EarlierSession, Fact, Owner, PartialStaging, StagedFile
 from synapse_hub.guard.rules.scene import Scene, listed_paths
 from synapse_hub.guard.shell.effects import Stages, Unstages
 from synapse_hub.guard.work import git_operation
@@ -92,14 +94,12 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
         ):
             whose |= {PERSON}  # somebody has yet to resolve it
         shared = any(_is_own(scene, one) and one.how != "git" for one in owners[path])
-        touched_up = PERSON in whose and (
-            scene.work.was_begun_by_an_agent(here, path)
-            if shared
-            else scene.work.was_created_by(scene.agent, here, path)
-        )
-        if index_name.startswith(PRIVATE_INDEX):  # `synapse-git commit` takes uncertain lines only by name
+        touched_up = PERSON in whose and _is_touched_up(scene, here, path, env, shared=shared)
+        is_named = path in named
+        if index_name.startswith(PRIVATE_INDEX):  # `synapse-git commit` takes uncertain and left-over lines by name
             whose = frozenset(owner for owner in whose if owner.kind != "either")
-        found.append(StagedFile(path, whose, path in named, touched_up, shared, doubtful=bool(doubtful)))
+            is_named |= PERSON not in whose or touched_up
+        found.append(StagedFile(path, whose, is_named, touched_up, shared, doubtful=bool(doubtful)))
     as_it_is = index_name == "index"
     persons_index = as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths)
     own = []
@@ -108,7 +108,47 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
             own.append(path)
     names_paths = index_name.startswith("next-index-")
     is_limited = names_paths or not set(own).issuperset(scene.files_of(here, "own", "sibling", "background"))
-    return Commit(tuple(found), persons_index, bool(own), limits=tuple(own) if is_limited else ())
+    earlier = _earlier_sessions(scene, here, found) if own else ()
+    return Commit(tuple(found), persons_index, bool(own), limits=tuple(own) if is_limited else (), earlier=earlier)
+
+
+def _is_touched_up(scene: Scene, here: Checkout, path: str, env: Mapping[str, str], *, shared: bool) -> bool:
+    """Has the person written in this file only after an agent, or are only corrections of the person staged?"""
+    if shared and scene.work.was_begun_by_an_agent(here, path):
+        return True
+    if not shared and scene.work.was_created_by(scene.agent, here, path):
+        return True
+
+    def may_commit(writer: Writer) -> bool:
+        return _is_own(scene, writer) or any(owner.kind == "inherited" for owner in scene.owners([writer], here))
+
+    work = Work.of(scene.work.checkout(here).recorder)
+    work.take_corrections(may_commit)
+    file = work.file(path)
+    if file and work.corrected_paths:
+        for _, mode, blob in _entries(here, [path], env):
+            content = work.tree.objects.read(blob, HISTORY_MAX_FILE_BYTES)
+            return PERSON not in scene.owners(file.others_in(mode, content, may_commit), here)
+    return False
+
+
+def _earlier_sessions(scene: Scene, here: Checkout, staged: Sequence[StagedFile]) -> tuple[EarlierSession, ...]:
+    """The ended sessions whose files are swept into the commit."""
+    swept, built_on = set[str](), set[str]()
+    for file in staged:
+        names = {owner.name for owner in file.owners if owner.kind == "inherited"}
+        if file.shared:
+            built_on |= names
+        elif not file.named:
+            swept |= names
+    if swept - built_on:
+        for tie in commit_plan.missing(Work.of(scene.work.checkout(here).recorder), [scene.agent]):
+            built_on.update(names_of(tie.left_out))
+    sessions = []
+    for name in sorted(swept):
+        task = agent_tasks.of(scene.sessions.env, name)
+        sessions.append(EarlierSession(name, task.shown if task else "", name in built_on))
+    return tuple(sessions)
 
 
 def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None:

@@ -246,7 +246,11 @@ def _commit(command: str, commit: Commit) -> Verdict:
                 if owner.kind == "inherited":
                     left_over.setdefault(owner.name, []).append(file.path)
     if left_over:
-        ways.append(advice.adopt_left_overs(commit.place, left_over))
+        is_built_on = any(session.is_built_on for session in commit.earlier)
+        ways.insert(0 if is_built_on else len(ways), advice.adopt_left_overs(commit.place, left_over))
+    for session in commit.earlier:
+        if session.task:
+            why += f'\nThe task of {texts.said(session.name)} was: "{session.task}"'
     verdict = _by_owners(others.values(), why, *ways)
     return Deny(verdict.text) if left_over else verdict  # the agent can decide that without the person
 

@@ -112,6 +112,14 @@ class StagedFile(NamedTuple):
     doubtful: bool = False
 
 
+class EarlierSession(NamedTuple):
+    """``task``: '' if it is unknown. ``is_built_on``: the agent has written in its files, or uses its names."""
+
+    name: str
+    task: str
+    is_built_on: bool
+
+
 Return: TypeAlias = Literal["", "clean", "conflict", "unstaged", "unknown"]
 """How changes come back from a stash within the call; '' if they do not. ``unstaged``: what was staged is lost."""
 
@@ -147,7 +155,7 @@ class Commit:
     """``persons_index``: the person has staged all of it. ``has_own_work``: the agent's own changes are in it too.
 
     For the advice: ``place`` and ``options`` tell how it was typed. ``limits`` are the files that it has to name, so
-    that no more of the agent's work goes in; empty for all.
+    that no more of the agent's work goes in; empty for all. ``earlier``: those whose left-over files it sweeps up.
     """
 
     files: tuple[StagedFile, ...]
@@ -156,6 +164,7 @@ class Commit:
     place: Place = field(default=Place(""))
     options: CommitOptions = field(default=CommitOptions())
     limits: tuple[str, ...] = ()
+    earlier: tuple[EarlierSession, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.agents import agent_names, agent_tasks, later_sessions
 from synapse_git.agents.agent_names import OVER, AgentSession
 from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire
@@ -99,15 +99,9 @@ class Sessions:
         work, since it comes back.
         """
         session = self._known.get(top(agent))
-        return bool(writers) and session is not None and all(self._preceded(top(name), session) for name in writers)
-
-    def _preceded(self, name: str, later: AgentSession) -> bool:
-        if not agent_names.is_session(name):
+        if session is None or not writers:
             return False
-        known = self._known.get(name)
-        if known is None:
-            return True
-        return known.pid == OVER and known.written <= later.began and self.id_of(later.name) not in known.beside
+        return all(later_sessions.has_preceded(top(name), session, self._known) for name in writers)
 
     def id_of(self, agent: str) -> str:
         """The id of the session of ``agent``, the same across ``/clear`` and forks; '' if there is none."""

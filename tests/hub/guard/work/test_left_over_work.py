@@ -168,3 +168,45 @@ def test_the_advice_adopts_from_every_session_that_left_lines_in_a_file(box, rep
     agent.run(next(line for line in refusal.splitlines() if "adopt" in line).partition(":  ")[2])
     agent.run("git commit -qam all")
     assert box.done("git", "status", "--porcelain", "--untracked-files=no") == ""
+
+
+def test_a_later_session_undoes_it_by_name(box, morning):
+    morning.append("src/b.py")
+    morning.run("synapse-git undo claude-1 --turn 1 -- src/scratch.py")
+    morning.run("synapse-git undo claude-1")
+    assert box.done("git", "status", "--porcelain").split() == ["M", "src/b.py"]
+
+
+def test_a_session_that_ran_beside_it_gets_the_command_for_the_user(box, repo, claude):
+    first, beside = claude("first"), claude("beside")
+    first.append("src/a.py")
+    first.exit()
+    assert "NOT_OWNER" in beside.run("synapse-git commit -m a --of claude-1", check=False).text
+    refusal = beside.run("cd src && synapse-git undo claude-1 -- a.py", check=False).text
+    assert writers(box) == {"claude-1"}
+    box.done("sh", "-c", "cd /; " + refusal.split("`")[1])
+    assert not writers(box)
+
+
+@pytest.mark.parametrize(("written", "first_advice"), [("src/a.py", "adopt"), ("src/b.py", "commit")])
+def test_a_refused_sweep_names_the_task_and_offers_adopt_first_to_who_built_on_it(morning, written, first_advice):
+    morning.append(written, "more = 1")
+    refusal = morning.run(COMMIT_ALL, check=False).text
+    assert '"try an experiment"' in refusal
+    assert refusal.partition(":  synapse-git ")[2].startswith(first_advice)
+    said = morning.run("synapse-git commit -qm own").text
+    assert "has left changes in src/a.py, src/scratch.py" in said
+
+
+def test_an_untracked_directory_names_its_left_over_files_but_not_the_users(box, repo, claude):
+    evening = claude("evening")
+    evening.append("plan/goals.md")
+    evening.exit()
+    morning = claude("morning")
+    morning.append("plan/steps.md")
+    box.write("plan/private.md", "not for Git\n")
+    command = "git add plan/ && git commit -qm plan"
+    assert "plan/private.md" in morning.run(command, check=False).question
+    (box.cwd / "plan/private.md").unlink()
+    morning.run(command)
+    assert committed(box) == ["plan/goals.md", "plan/steps.md"]

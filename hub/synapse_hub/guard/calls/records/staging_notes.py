@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
+from synapse_git.base import repo_paths
+from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import pathspecs
 from synapse_hub.guard.rules.scene import Scene
@@ -24,12 +26,25 @@ def note_names(scene: Scene, steps: GitSteps, *, may_not_run: bool) -> None:
         for effect in step.effects:
             if isinstance(effect, Stages):
                 stages = True
-                named = [] if may_not_run else [os.path.relpath(path, here.root) for path in effect.named]
-                scene.work.names(scene.agent, here, named)
+                if not may_not_run:
+                    named = [os.path.relpath(path, here.root) for path in effect.named]
+                    named += _left_in_new_directories(scene, here, step.directory, effect)
+                    scene.work.names(scene.agent, here, named)
             elif isinstance(effect, Commits):
                 # An amend is mostly meant for the message, and takes the index along by accident.
                 amends = any(isinstance(other, Rewinds) for other in step.effects)
                 scene.work.staging.expect_commit(here, "" if stages or amends else scene.agent)
+
+
+def _left_in_new_directories(scene: Scene, here: Checkout, directory: str, effect: Stages) -> Iterator[str]:
+    """The left-over files in the untracked directories that ``effect`` names, as `git status` lists those as one."""
+    objects = scene.work.checkout(here).recorder.tree.objects
+    folders = filter(os.path.isdir, (os.path.normpath(os.path.join(directory, spec)) for spec in effect.pathspecs))
+    for folder in scene.work.files(here, list(folders)):
+        if objects.entry(refs.head(here.git_dir), folder):
+            continue
+        left_over = set(scene.files_of(here, "inherited")).difference(scene.files_of(here, "person", "either"))
+        yield from (path for path in left_over if repo_paths.covers(folder, path))
 
 
 def note_staged(scene: Scene, steps: GitSteps) -> None:

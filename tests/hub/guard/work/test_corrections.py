@@ -1,0 +1,132 @@
+"""The person's corrections of an agent's lines are final, and go with its commit."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+BASE = "import os\n\nLIMIT = 1\nOTHER = 2\n"
+NOTE = "# a note of the user\n"
+FUNCTION = "def cut(text):\n    print('debug', text)\n    return text[:20]\n"
+CORRECTED = {
+    "deleted": "def cut(text):\n    return text[:20]\n",
+    "reworded": FUNCTION.replace(":20", ":30"),
+    "replaced": FUNCTION.replace("return text[:20]", "words = os.fspath(0)\n    yield from words"),
+    "inserted": FUNCTION.replace("    return", "    assert os.sep\n    return"),
+}
+
+
+@pytest.fixture
+def agent(box, repo):
+    """It is idle after a turn that added a function to a file in which the person had a note."""
+    box.write("cut.py", BASE)
+    box.done("sh", "-ec", "git add cut.py; git commit -qm base")
+    box.write("cut.py", NOTE + BASE)
+    agent = SimulatedAgent.started(box)
+    prompt(agent)
+    agent.edit("cut.py", "OTHER = 2\n", "OTHER = 2\n" + FUNCTION)
+    agent.event("Stop")
+    return agent
+
+
+def prompt(agent):
+    return agent.event("UserPromptSubmit", prompt="go on").told
+
+
+def save(box, text):
+    box.write("cut.py", text)
+    box.done("synapse-git", "diff", "--stat")
+
+
+def committed(box):
+    return box.run("git", "show", "HEAD:cut.py").out
+
+
+def losses(box):
+    return [item for item in box.synapse("status", "--json").json()["needs_you"] if "took away" in item["text"]]
+
+
+@pytest.mark.parametrize("how", CORRECTED)
+def test_a_correction_is_kept_and_committed_without_the_other_lines(box, agent, how):
+    save(box, NOTE + BASE + CORRECTED[how])
+    save(box, NOTE + BASE + CORRECTED[how] + "LATER = 3\n")
+    told = prompt(agent)
+    assert "cut.py (" in told and "Keep" in told and "recover" not in told
+    assert not losses(box)
+    said = agent.run("synapse-git commit -m cut").text
+    assert committed(box) == BASE + CORRECTED[how]
+    assert ("the user's corrections" in said) == (how != "deleted")
+    assert [row["writer"] for row in box.synapse("diff", "--json").json()["writers"]] == ["you"]
+
+
+def test_a_deleted_line_is_not_listed_but_can_be_recovered(box, agent):
+    save(box, NOTE + BASE + CORRECTED["deleted"])
+    assert "cut.py (at line 7)" in prompt(agent)
+    assert not box.synapse("recover", "--json").json()["lost"]
+    box.done("synapse-git", "recover", "cut.py")
+    assert (box.cwd / "cut.py").read_text() == NOTE + BASE + FUNCTION
+
+
+@pytest.mark.parametrize(
+    ("text", "is_working", "may_be_accident"),
+    [
+        (NOTE + "import sys\n" + BASE, False, True),
+        (NOTE + "import sys\n" + BASE + CORRECTED["deleted"], True, False),
+        (NOTE + BASE, False, False),
+        (BASE, True, True),
+    ],
+    ids=["stale buffer", "one line and an edit elsewhere", "the whole write", "discard in a turn"],
+)
+def test_only_a_possible_accident_needs_the_user(box, agent, text, is_working, may_be_accident):
+    if is_working:
+        prompt(agent)
+    save(box, text)
+    told = agent.heard_by_next_call()
+    assert ("ask the user" in told) == may_be_accident == bool(losses(box))
+    assert "cut.py" in told and "recover" not in told
+
+
+def test_the_persons_commit_of_the_agent_leaves_corrections_out(box, agent):
+    save(box, NOTE + BASE + CORRECTED["inserted"])
+    box.done("synapse-git", "commit", "-m", "cut", "--of", agent.name)
+    assert committed(box) == BASE + FUNCTION
+
+
+def test_a_line_that_the_agent_surrounds_later_is_no_correction(box, agent):
+    prompt(agent)
+    agent.edit("cut.py", NOTE, f"import re\n{NOTE}import sys\n")
+    agent.run("synapse-git commit -m cut")
+    assert committed(box) == "import re\nimport sys\n" + BASE + FUNCTION
+
+
+def test_a_correction_survives_further_typing_and_a_stash(box, agent):
+    save(box, NOTE + BASE + FUNCTION.replace("return text[:20]", "w"))
+    save(box, NOTE + BASE + CORRECTED["replaced"])
+    prompt(agent)
+    agent.run("git stash -q", yes=True)
+    agent.run("git stash pop -q", yes=True)
+    agent.run("synapse-git commit -m cut")
+    assert committed(box) == BASE + CORRECTED["replaced"]
+
+
+def test_alone_and_split_take_it_and_it_stays_the_users(box, agent):
+    save(box, NOTE + BASE + CORRECTED["reworded"])
+    prompt(agent)
+    ran = agent.run("synapse-git alone -- cat cut.py").result
+    assert ran.out == BASE + CORRECTED["reworded"] and "the user's corrections" in ran.text
+    assert "the user's corrections" in agent.run("synapse-git split cut --at ../cut").text
+    assert (box.cwd / "cut.py").read_text() == NOTE + BASE
+    assert (box.cwd / "../cut/cut.py").read_text() == BASE + CORRECTED["reworded"]
+    assert "+    return text[:30]" in box.done("synapse-git", "-C", "../cut", "diff", "you")
+
+
+@pytest.mark.parametrize("how", ["reworded", "replaced"])
+def test_a_later_session_commits_a_turn_with_its_corrections(box, agent, how):
+    prompt(agent)
+    agent.edit("cut.py", "LIMIT = 1", "LIMIT = 5")
+    agent.event("Stop")
+    save(box, NOTE + BASE.replace("LIMIT = 1", "LIMIT = 50") + CORRECTED[how])
+    agent.end_session()
+    morning = SimulatedAgent.started(box)
+    morning.run(f"synapse-git commit -m cut --of {agent.name} --turn 1")
+    assert committed(box) == BASE + CORRECTED[how]
+    assert "# the user:" in morning.run("synapse-git diff").text
