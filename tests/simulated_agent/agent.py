@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -18,6 +19,9 @@ from tests.simulated_agent.outcome import Decision, Outcome
 from tests.simulated_agent.routes import OpenCodePlugin, Route, StraightToHub
 
 _numbers = count()
+_INTRODUCTION = re.compile(
+    r"synapse-git: You are .* For when the user asks.*(\n(An ended session|So did|If asked).*)*\n?"
+)
 
 
 class SimulatedAgent:
@@ -29,6 +33,7 @@ class SimulatedAgent:
     ``session``: the id that its program gave it. ``route``: how its hooks are reached; OpenCode has only its plugin.
     ``env``: variables of its hooks and commands. ``batches``: a whole call ends with PostToolBatch.
     ``in_every_payload``: such as the id of the subagent that makes the calls.
+    ``introductions``: each note about our commands that it has read. Every session gets one, so no outcome has them.
     """
 
     def __init__(
@@ -53,6 +58,7 @@ class SimulatedAgent:
         self._batches = batches and program == "claude"
         self._last_call = Outcome()
         self._unheard: list[str] = []
+        self.introductions: list[str] = []
 
     @cached_property
     def name(self) -> str:
@@ -93,6 +99,10 @@ class SimulatedAgent:
         for ended in self.fire(event, json.dumps(payload).encode(), programs.tool_of(payload)):
             assert ended.code == 0, ended.text
             outcome = outcome.followed_by(answers.read(self.program, event, ended.out))
+        if introduction := _INTRODUCTION.search(outcome.told):
+            self.introductions.append(introduction[0].strip())
+            rest = outcome.told.replace(introduction[0], "").strip()
+            outcome = replace(outcome, told=rest.removesuffix("Your edit was made."))
         self._unheard += filter(None, (outcome.reason, outcome.told))
         return outcome
 

@@ -18,7 +18,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.notices import worktree_notices
+from synapse_hub.guard.calls.notices import introduction, worktree_notices
 from synapse_hub.guard.rules.scene import Guard
 
 # What a session hears of at its start.
@@ -29,6 +29,7 @@ class Briefing:
     """Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`."""
 
     def __init__(self, guard: Guard) -> None:
+        self._guard = guard
         self._services = guard.services
         self._notices = guard.sessions.notices
         self._work = guard.work
@@ -37,6 +38,7 @@ class Briefing:
         """``edits``: the absolute paths that an edit has changed; ``named``: those that the call has named."""
         for here, _ in run.checkouts.locate(edits):
             if here is not run.home:
+                introduction.give(self._guard, run, here)
                 self.worktrees(run.agent, here)
         for here, _ in run.checkouts.locate(named):
             self._uncopied(run.agent, here, named)

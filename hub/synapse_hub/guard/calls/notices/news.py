@@ -10,7 +10,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.notices import failed_edits, moved_edits, wording
+from synapse_hub.guard.calls.notices import failed_edits, introduction, moved_edits, wording
 from synapse_hub.guard.calls.notices.briefing import Briefing
 from synapse_hub.guard.calls.notices.claim_notices import ClaimNotices
 from synapse_hub.guard.calls.notices.conflict_notices import ConflictNotices
@@ -78,6 +78,7 @@ class News:
         if run.event.moment is Moment.START:
             if run.home:
                 self._guard.presence.enter(run.agent, run.home)
+            introduction.forget(self._guard, run)
             self._not_greeted[run.agent] = None
             trim(self._not_greeted, _MAX_SESSIONS)
             if not dialect.reads_at_start:
@@ -114,8 +115,8 @@ class News:
         self._guard.sessions.notices.forget_bookmarks(run.agent)
         if not run.home:
             return []
-        introduction, introduced = self._neighbours.news(run.agent, run.home)
-        return [*self._briefing.others_at_work(run.agent, run.home, introduced), *introduction]
+        neighbours, introduced = self._neighbours.news(run.agent, run.home)
+        return [*self._briefing.others_at_work(run.agent, run.home, introduced), *neighbours]
 
     def _look_around(self, run: HookRun) -> None:
         """Add what is due to the agent's notices."""
@@ -128,6 +129,7 @@ class News:
                 self._publisher.publish(work.histories.of(home), watched)
             after_undo.poll_reversals(self._guard.sessions, work, run.agent, home)
             self._switches.check(run.agent, home)
+            introduction.give(self._guard, run, home)
             self._briefing.worktrees(run.agent, home)
             self._briefing.problems(run.agent, home)
         self._conflicts.tell(run)

@@ -1,0 +1,57 @@
+"""Tell a session once which of our commands answer the user's requests. People ask their agent, and not us."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.work.checkout_work import names_of
+from synapse_git.history.storage.store import FileSet
+from synapse_git.repo import settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.rules.scene import Guard
+
+_KEY = "introduction"
+_MAX_SESSIONS = 3
+# Every session pays for these words, so they stay below 70. No line can be pasted: none is advice to act now.
+_COMMANDS = (
+    "synapse-git: You are {agent}. The `synapse-git` command knows who changed which line here. "
+    "For when the user asks: `turns` lists your turns; "
+    "`undo --turn N [--committed] [-- PATH[:LINE]]` takes one back and keeps everything else; "
+    "`recover [PATH]` restores lost edits and files; "
+    "`commit -m TEXT [--turn N]` commits only your lines."
+)
+
+
+def forget(guard: Guard, run: HookRun) -> None:
+    """A session starts. If its context was cleared or compacted, it no longer knows the introduction."""
+    if run.event.source in ("clear", "compact"):
+        guard.sessions.notices.forget_key(run.agent, _KEY)
+
+
+def give(guard: Guard, run: HookRun, here: Checkout) -> None:
+    """Put the introduction into this hook's answer, unless it was delivered before. Raises: CheckoutError."""
+    notices, agent = guard.sessions.notices, run.agent
+    if run.event.subagent or notices.has_told(agent, _KEY) or not settings.BRIEF.is_on(here.settings):
+        return
+    lines = [_COMMANDS.format(agent=texts.said(agent)), *_left_overs(guard, agent, here)]
+    notices.say(agent, "\n".join(lines), [_KEY])
+
+
+def _left_overs(guard: Guard, agent: str, here: Checkout) -> list[str]:
+    recorder = guard.work.checkout(here).recorder
+    files = defaultdict[str, list[str]](list)
+    for path, state in sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items()):
+        for name in names_of(state.ownership.owners):
+            if guard.sessions.is_left_over([name], agent):
+                files[name].append(repo_paths.show(path))
+    lines = []
+    for name in sorted(files)[:_MAX_SESSIONS]:
+        lines.append(f"An ended session, {name}, left uncommitted work in {texts.few(files[name])}.")
+    if len(files) > _MAX_SESSIONS:
+        lines.append(f"So did {len(files) - _MAX_SESSIONS} more.")
+    if files:
+        name = min(files)
+        lines.append(f"If asked, use its name: `diff {name}`, `undo {name} --turn N`, `commit --of {name}`.")
+    return lines

@@ -1,0 +1,55 @@
+"""A session reads once which commands answer the user's requests."""
+
+from tests.simulated_agent import programs
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+def test_it_is_short_and_comes_again_only_for_a_new_context(box, repo, claude):
+    agent = claude("first")
+    agent.append("src/a.py")
+    (text,) = agent.introductions
+    assert len(text.split()) <= 70
+    for word in (agent.name, "turns", "undo --turn", "recover", "commit", "when the user asks"):
+        assert word in text
+    box.stop_hub()
+    agent.start_session(source="resume")
+    agent.append("src/a.py")
+    assert agent.introductions == [text]
+    agent.start_session(source="compact")
+    agent.start_session("cleared", source="clear")
+    assert agent.introductions == [text] * 3
+
+
+def test_each_program_reads_it_by_the_end_of_its_first_edit(box, repo):
+    for program in sorted(set(programs.EVENTS).difference(programs.OPENCODE)):
+        agent = SimulatedAgent.started(box, program=program)
+        for _ in range(2):
+            agent.begin_edit(box.cwd / f"{program}.txt")
+            agent.end_edit(box.cwd / f"{program}.txt")
+            assert len(agent.introductions) == 1, program
+
+
+def test_a_subagent_does_not_read_it(box, repo):
+    agent = SimulatedAgent(box)
+    agent.in_every_payload = {"agent_id": "helper"}
+    agent.append("src/a.py")
+    assert not agent.introductions
+    agent.in_every_payload = {}
+    agent.append("src/b.py")
+    assert len(agent.introductions) == 1
+
+
+def test_a_setting_turns_it_off(box, repo):
+    box.done("git", "config", "synapse.guard.brief", "false")
+    agent = SimulatedAgent.started(box)
+    agent.append("src/a.py")
+    agent.run("git commit -qam work")
+    assert not agent.introductions
+
+
+def test_a_later_session_reads_whose_work_is_left_over(repo, claude):
+    evening = claude("evening")
+    evening.append("src/a.py")
+    evening.exit()
+    (text,) = claude("morning").introductions
+    assert "claude-1, left uncommitted work in src/a.py" in text
