@@ -23,6 +23,7 @@ from synapse_git.cli.review.recover_listing import document_of, list_lost, list_
 from synapse_git.history.recovery import databases
 from synapse_git.history.recovery.recover import Archive, Failure, Outcome, Progress, Recovered, UndoneAgain, Way
 from synapse_git.history.storage import activity, legacy_versions, upkeep
+from synapse_git.history.storage.versions import Version
 
 _TIMES = (
     *("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"),
@@ -242,12 +243,12 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         version = one.version
         if one.beside:
             copy = f"{repo_paths.show(one.beside)} is {repo_paths.show(version.path)} as it was"
-            yield f"{copy} at {moment(version.copy.at)}{whence(one.root, version)}"
+            yield f"{copy} at {_saved_at(version)}{whence(one.root, version)}"
             yield "  Git ignores it. Copy what you need, then delete it"
             if one.has_earlier:
                 yield "  the file lost other work before. To write that version too, keep this copy and run this again"
             continue
-        back = f"is back as it was at {moment(version.copy.at)}" if version.copy.mode else "is deleted again"
+        back = f"is back as it was at {_saved_at(version)}" if version.copy.mode else "is deleted again"
         if one.is_merged:
             back = "has its lost lines back, and keeps the later changes"
         yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
@@ -264,6 +265,10 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         yield f"and {len(recovered) - _SHOWN} more files are back"
     if earlier:
         yield f"{earlier} more were lost there earlier. To list them: synapse-git recover"
+
+
+def _saved_at(version: Version) -> str:
+    return f"{moment(version.copy.at)}, when it was saved"
 
 
 def _other_names(one: Recovered) -> Iterator[str]:

@@ -60,7 +60,7 @@ def _replaced_lines(opened: Opened) -> Section:
     for one in found:
         documents.append(document_of(one) | {"command": _command_for_copy(one)})
     for one in found[:_SHOWN_REPLACED]:
-        lines.append(f"  {moment(one.until)}  {repo_paths.show(one.path)}{whence(opened.root, one)}")
+        lines.append(f"  {_both_times(one)}  {repo_paths.show(one.path)}{whence(opened.root, one)}")
         lines.append(f"    To write your version beside it: {_command_for_copy(one)}")
     if len(found) > _SHOWN_REPLACED:
         lines.append(f"  and {len(found) - _SHOWN_REPLACED} more: add --json")
@@ -158,9 +158,13 @@ def _rows(found: Sequence[Version], root: str, *, lost: bool) -> list[str]:
     for one in found[:_SHOWN]:
         size = "repo" if one.copy.mode == GITLINK else texts.size(one.copy.size) if one.copy.mode else "deletion"
         state = "  (no copy)" if not one.is_kept else "  (an earlier copy)" if one.copy.outdated else ""
-        when = moment(one.until if lost else one.copy.at)
+        when = _both_times(one) if lost else f"saved {moment(one.copy.at)}"
         rows.append(f"  {when}  {size:>8}  {repo_paths.show(one.path)}{whence(root, one)}{state}")
     return rows + [f"  and {len(found) - _SHOWN} more: add --json"] * (len(found) > _SHOWN)
+
+
+def _both_times(version: Version) -> str:
+    return f"lost {moment(version.until)}  saved {moment(version.copy.at)}"
 
 
 def moment(instant: float) -> str:
