@@ -12,7 +12,7 @@ from typing import NamedTuple
 from synapse_git.base import files, texts
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import activity, location, turns
-from synapse_git.history.storage.activity import Action
+from synapse_git.history.storage.activity import Action, Activity
 from synapse_git.history.storage.store import Store
 from synapse_git.landing.model import results
 from synapse_git.repo import git
@@ -80,17 +80,19 @@ def _turns(store: Store) -> Iterator[Happening]:
 
 def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
     for done in activity.read(store):
-        actor = reader.name(done.actor)
-        if done.action is Action.RECOVERY:
-            yield Happening(done.at, Kind.RECOVERY, actor, f"recovered {done.files}")
-        elif done.action is Action.ADOPTION:
-            what = f"{reader.whose(done.writer)} changes in {done.files}"
-            is_for_itself = done.to == (done.actor or YOU)
-            text = f"adopted {what}" if is_for_itself else f"gave {what} to {reader.name(done.to)}"
-            yield Happening(done.at, Kind.ADOPTION, actor, text)
-        else:
-            what = f"{reader.whose(done.writer)} {done.part or 'changes'}"
-            yield Happening(done.at, Kind.UNDO, actor, f"undid {what} in {done.files}")
+        yield Happening(done.at, Kind(done.action), reader.name(done.actor), describe(done, reader))
+
+
+def describe(done: Activity, reader: Reader) -> str:
+    """Say what was done, as the rest of a sentence that begins with the actor."""
+    if done.action is Action.RECOVERY:
+        return f"recovered {done.files}"
+    what = f"{reader.whose(done.writer)} {done.part or 'changes'} in {done.files}"
+    if done.action is Action.UNDO:
+        return f"undid {what}"
+    if done.to == (done.actor or YOU):
+        return f"adopted {what}"
+    return f"gave {what} to {reader.name(done.to)}"
 
 
 def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happening]:

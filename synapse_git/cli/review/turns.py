@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import closing
 from itertools import pairwise
+from typing import Any, NamedTuple
 
 import click
 
@@ -12,18 +13,45 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
+from synapse_git.changes.turns.undone import Extent, UndoneTurns
+from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU
-from synapse_git.history.storage import activity
+from synapse_git.history.storage import activity, makers
 from synapse_git.history.storage import turns as records
+from synapse_git.history.storage.activity import Activity
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings
+from synapse_git.views import happenings
+from synapse_git.views.reader import Reader
 
 _LISTED = 20
 _PROMPT_WIDTH = 36
 _FILES_WIDTH = 34
+
+
+class _TurnRow(NamedTuple):
+    """``commits``, ``actions``: what the agent did besides writing files, oldest first."""
+
+    summary: TurnSummary
+    undone: Extent
+    is_new_session: bool
+    commits: Sequence[str]
+    actions: Sequence[Activity]
+
+    def document(self, *, show_prompt: bool) -> dict[str, Any]:
+        actions = []
+        for action in self.actions:
+            actions.append({"kind": action.action, "at": action.at, "text": happenings.describe(action, Reader())})
+        return self.summary.document(show_prompt=show_prompt) | {
+            "undone": self.undone is Extent.WHOLE,
+            "partly_undone": self.undone is Extent.PART,
+            "new_session": self.is_new_session,
+            "commits": self.commits,
+            "actions": actions,
+        }
 
 
 @command()
@@ -55,14 +83,9 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
         else:
             listed, more = records.latest(work.store, None if everything else limit)
         summaries = review.summaries(listed, writer=agent or "")
-        restarts = _first_turns_of_later_sessions(work.store, {turn.agent for turn in listed})
-        undone_turns = activity.undone_turns(work.store)
-    undone = [_key(summary) in undone_turns for summary in summaries]
+        rows = _rows(work, summaries, agent)
     if context.json:
-        documents = [
-            summary.document(show_prompt=show_prompts) | {"undone": is_undone, "new_session": _key(summary) in restarts}
-            for summary, is_undone in zip(summaries, undone, strict=True)
-        ]
+        documents = [row.document(show_prompt=show_prompts) for row in rows]
         output.structure({"turns": documents, "earlier": more})
         return
     if not summaries:
@@ -70,15 +93,36 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
         return
     if more:
         output.message(f"To list the {more} earlier turn{'s' * (more != 1)} too, add --all.")
-    _print_table(summaries, undone, restarts, with_agent=not agent, with_prompt=show_prompts)
+    _print_table(rows, Reader.of(context), with_agent=not agent, with_prompt=show_prompts)
     if not all(summary.is_complete for summary in summaries):
         output.result("* The history may have dropped some of this turn's changes.")
     if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
         output.message(f"To see one: {turn_access.typed('diff', agent or last.agent, last.number)}")
 
 
-def _key(summary: TurnSummary) -> tuple[str, int]:
-    return summary.turn.agent, summary.turn.number
+def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> list[_TurnRow]:
+    """``summaries``: oldest first. ``agent``: the name that was asked for, which may be a subagent's."""
+    if not summaries:
+        return []
+    since = summaries[0].turn.start
+    restarts = _first_turns_of_later_sessions(work.store, {summary.turn.agent for summary in summaries})
+    undone = UndoneTurns(work.store, work.tree, since)
+    made = makers.commits_since(work.store, since)
+    activities = sorted(activity.read(work.store), key=lambda event: event.at)
+    rows = []
+    for summary in summaries:
+        turn = summary.turn
+        name = agent or turn.agent
+        commits, actions = [], []
+        for commit, maker in made.items():
+            if turn.start <= maker.at < turn.end and is_called(maker.agent, name):
+                commits.append(commit)
+        for event in activities:
+            if turn.start <= event.at < turn.end and is_called(event.actor, name):
+                actions.append(event)
+        is_new_session = (turn.agent, turn.number) in restarts
+        rows.append(_TurnRow(summary, undone.extent(summary), is_new_session, commits, actions))
+    return rows
 
 
 def _first_turns_of_later_sessions(store: Store, agents: Iterable[str]) -> set[tuple[str, int]]:
@@ -91,23 +135,15 @@ def _first_turns_of_later_sessions(store: Store, agents: Iterable[str]) -> set[t
     return firsts
 
 
-def _print_table(
-    summaries: Sequence[TurnSummary],
-    undone: Sequence[bool],
-    restarts: Collection[tuple[str, int]],
-    *,
-    with_agent: bool,
-    with_prompt: bool,
-) -> None:
+def _print_table(rows: Sequence[_TurnRow], reader: Reader, *, with_agent: bool, with_prompt: bool) -> None:
+    summaries = [row.summary for row in rows]
     columns = {
         "AGENT": [texts.said(summary.turn.agent) for summary in summaries],
         "TURN": [f"{summary.turn.number}{'' if summary.is_complete else '*'}" for summary in summaries],
-        "TIME": [
-            texts.moment(one.turn.start) + (" (new session)" if _key(one) in restarts else "") for one in summaries
-        ],
+        "TIME": [*map(_time, rows)],
         "PROMPT": [_shortened(summary.turn.prompt) for summary in summaries],
         "LINES": [f"+{summary.added} -{summary.removed}" if summary.files else "" for summary in summaries],
-        "FILES": [_files(summary, is_undone) for summary, is_undone in zip(summaries, undone, strict=True)],
+        "FILES": [_what_it_did(row, reader) for row in rows],
     }
     if not with_agent:
         del columns["AGENT"]
@@ -120,8 +156,26 @@ def _shortened(prompt: str) -> str:
     return prompt if len(prompt) <= _PROMPT_WIDTH else prompt[: _PROMPT_WIDTH - 1].rstrip() + "…"
 
 
-def _files(summary: TurnSummary, is_undone: bool) -> str:
-    """As many as fit."""
+def _time(row: _TurnRow) -> str:
+    moment = texts.moment(row.summary.turn.start)
+    return f"{moment} (new session)" if row.is_new_session else moment
+
+
+def _what_it_did(row: _TurnRow, reader: Reader) -> str:
+    parts = []
+    if files := _files(row.summary):
+        parts.append(f"({row.undone}) {files}" if row.undone else files)
+    if row.actions:
+        parts.append(texts.few([happenings.describe(action, reader) for action in row.actions]))
+    if row.commits:
+        # Newest first, since an amend or a rebase may have replaced the earlier ones.
+        ids = [commit[:7] for commit in reversed(row.commits)]
+        parts.append(f"committed {texts.few(ids)}")
+    return "; ".join(parts) or "no changes"
+
+
+def _files(summary: TurnSummary) -> str:
+    """Name as many of the turn's files as fit; '' if it has none."""
     uncertain = {path for part in summary.parts for path in part.uncertain}
     names = []
     for file in summary.files:
@@ -131,7 +185,4 @@ def _files(summary: TurnSummary, is_undone: bool) -> str:
         names += map(repo_paths.show, part.not_kept)
         names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)
         names += (f"{repo_paths.show(path)} (uncertain)" for path in part.uncertain if not part.patch_counts[path])
-    if not names:
-        return "no changes"
-    shown = next(few for most in (3, 2, 1) if len(few := texts.few(names, most)) <= _FILES_WIDTH or most == 1)
-    return f"(undone) {shown}" if is_undone else shown
+    return next(few for most in (3, 2, 1) if len(few := texts.few(names, most)) <= _FILES_WIDTH or most == 1)

@@ -32,5 +32,19 @@ def of(store: Store, kind: Kind, key: str) -> Maker | None:
     raw = store.fact(kind, key)
     if raw is None:
         return None
+    return _decode(raw)
+
+
+def commits_since(store: Store, since: float) -> dict[str, Maker]:
+    """The makers of the commits that were recorded from that Unix time on, by commit, oldest first."""
+    made = []
+    for commit, raw in store.facts_since("commit", since).items():
+        maker = _decode(raw)
+        if maker.at >= since:  # a fact is written again when its maker is renamed
+            made.append((commit, maker))
+    return dict(sorted(made, key=lambda pair: pair[1].at))
+
+
+def _decode(raw: bytes) -> Maker:
     found = json.loads(raw)
     return Maker(**{key: found[key] for key in Maker._fields if key in found})

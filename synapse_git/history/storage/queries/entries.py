@@ -16,7 +16,7 @@ import msgspec
 from synapse_git.base import repo_paths
 from synapse_git.history.storage import database
 from synapse_git.history.storage.queries.connection import Connection
-from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.records import UNDO_CALL, Entry
 
 _decode_entry = partial(msgspec.msgpack.decode, type=Entry)  # a Decoder would be built by every command
 _FIRST_PAGE = 8
@@ -78,6 +78,12 @@ class EntryQueries(Connection):
         return self._entries_where(where, agent.partition("/")[0], start, end, agent.encode())[::-1]
 
     # ---- of a worktree ----
+
+    def undo_entries(self, worktree: int, since: float) -> list[Stored]:
+        """Oldest first, the changes that undos have made from that time on."""
+        where = "worktree = ? AND at >= ? AND instr(entry, ?)"
+        candidates = self._entries_where(where, worktree, since, UNDO_CALL.encode())
+        return [stored for stored in reversed(candidates) if stored.entry.undone]
 
     def latest_entries(self, worktree: int, limit: int) -> list[Stored]:
         return self._entries_where("worktree = ?", worktree, limit=limit)

@@ -31,6 +31,10 @@ class FactQueries(Connection):
     def facts(self, kind: str) -> dict[str, bytes]:
         return dict(self._execute("SELECT key, value FROM facts WHERE kind = ?", kind))
 
+    def facts_since(self, kind: str, since: float) -> dict[str, bytes]:
+        """Those that were put at that Unix time or later."""
+        return dict(self._execute("SELECT key, value FROM facts WHERE kind = ? AND at >= ?", kind, since))
+
     def facts_with_prefix(self, kind: str, prefix: str, *, last: int = -1) -> list[bytes]:
         """The values in the order of their keys. ``last``: only so many from the end; negative for all."""
         query = "SELECT value FROM facts WHERE kind = ? AND key >= ? AND key < ? ORDER BY key DESC LIMIT ?"

@@ -1,0 +1,37 @@
+"""What `turns` says of commits, undos and recoveries."""
+
+from tests.changes.turns.clone import Clone, put
+
+
+def test_a_turn_names_its_own_commits_undos_and_recoveries(box, repo):
+    clone = Clone(box)
+    name = clone.agent.name
+    clone.turn(put(50, "AGENT"))
+    clone.turn(f"synapse-git undo {name} --turn 1")
+    clone.turn("synapse-git recover long")
+    clone.turn("synapse-git commit -m work")
+    commit = clone.sh("git rev-parse HEAD").strip()
+    clone.turn("ls")
+
+    _, _, undid, recovered, committed, idle = box.done("synapse-git", "turns").splitlines()
+    assert undid.endswith(f"undid {name}'s turn 1 in long")
+    assert recovered.endswith("recovered long")
+    assert committed.endswith(f"  committed {commit[:7]}")
+    assert idle.endswith("no changes")
+    turns = box.synapse("turns", "--json").json()["turns"]
+    assert [turn["commits"] for turn in turns] == [[], [], [], [commit], []]
+    assert [action["kind"] for action in turns[1]["actions"]] == ["undo"]
+
+
+def test_a_turn_is_partly_undone_until_its_last_change_is_gone(box, repo):
+    clone = Clone(box)
+    clone.turn("echo AGENT >first")
+    clone.turn(put(50, "AGENT"), "echo AGENT >second")
+
+    def after_undo(*arguments):
+        box.done("synapse-git", "undo", clone.agent.name, *arguments)
+        return [(turn["undone"], turn["partly_undone"]) for turn in box.synapse("turns", "--json").json()["turns"]]
+
+    assert after_undo("--last", "--", "second") == [(False, False), (False, True)]
+    assert "(partly undone) long, second" in box.done("synapse-git", "turns")
+    assert after_undo("--", "long") == [(False, False), (True, False)]
