@@ -36,6 +36,8 @@ class AgentTask(NamedTuple):
 
     ``working``: it is in a turn; ``since``: when that turn began or ended, in Unix seconds.
     ``later``: the start of the last prompt that has replaced the first, if any has.
+    ``turn_start``: when its last turn began; 0 if unknown.
+    ``histories``: the names of the histories that have recorded the turns since its last stop.
     """
 
     task: str = ""
@@ -43,11 +45,17 @@ class AgentTask(NamedTuple):
     since: float = 0.0
     later: str = ""
     question: Question | None = None
+    turn_start: float = 0.0
+    histories: tuple[str, ...] = ()
 
     @property
     def shown(self) -> str:
         """The task as people and other agents read it."""
         return self.later or self.task
+
+    def with_new_turn(self, start: float) -> AgentTask:
+        """A turn that still runs will end together with the new one, so its histories stay listed."""
+        return self._replace(turn_start=start, histories=self.histories if self.working else ())
 
     def with_prompt(self, prompt: str) -> AgentTask:
         if not self.task:
@@ -99,7 +107,11 @@ def _read(env: Mapping[str, str], agent: str) -> AgentTask | None:
         task = AgentTask(str(document["task"]), bool(document["working"]), float(document["since"]))
         if asked := document.get("question"):
             task = task._replace(question=Question(float(asked[0]), str(asked[1])))
-        return task._replace(later=str(document.get("later", "")))
+        return task._replace(
+            later=str(document.get("later", "")),
+            turn_start=float(document.get("turn_start", 0.0)),
+            histories=tuple(map(str, document.get("histories", ()))),
+        )
     except (NewerFormat, ValueError, LookupError, TypeError):
         return None
 

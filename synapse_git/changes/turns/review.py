@@ -128,6 +128,21 @@ def entries_of(store: Store, agent: str, start: float, end: float) -> list[Store
     return [stored for stored in store.entries_naming(agent, start, end) if is_by(agent, stored.entry)]
 
 
+def written_roots(store: Store, agent: str, start: float, end: float) -> list[str]:
+    """The existing checkouts in which the agent may have changed files between these Unix times.
+
+    What its programs wrote into ignored files does not count. Raises: HistoryError.
+    """
+    worktrees = set()
+    for stored in store.entries_naming(agent, start, end):
+        entry = stored.entry
+        may_be_own = any(is_called(name, agent) for name in entry.writer.agents)
+        if may_be_own and (not entry.ignored or _is_ignored_work(entry)):
+            worktrees.add(stored.worktree)
+    roots = map(store.root_of, worktrees)
+    return sorted(root for root in roots if root and os.path.lexists(f"{root}/.git"))
+
+
 def earlier_with_changes(store: Store, agent: str, turn: Turn) -> Iterator[Turn]:
     """The turns before this one in which the agent wrote something, newest first. Raises: HistoryError."""
     for earlier in reversed(turns.of(store, agent)):

@@ -44,7 +44,8 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
                 document = summary.document(show_prompt=show_task) | {"answer": found.answer if show_task else ""}
                 if not stat:
                     document |= work_access.patch_document(diff_turn.text(work, review, summary, patches.TO_APPLY))
-                documents.append(document)
+                others = diff_turn.in_other_repositories(work, agent or found.turn.agent, found.turn.number, stat=stat)
+                documents.append(document | others.document())
             output.structure({"turns": documents} | wanted.document())
             return
         options = pager.patch_options(work.tree.root, context.env, stat=stat)
@@ -56,6 +57,7 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
         pager.show(b"\n".join(sections), work.tree.root, context.env)
     for found, summary in shown:
         diff_turn.mention_left_out(context, found.turn.agent, summary)
+        diff_turn.in_other_repositories(work, agent or found.turn.agent, found.turn.number, stat=stat).mention()
     work_access.mention_unreadable(wanted.unreadable)
     if not shown:
         whose = f" by {texts.said(agent)}" if agent else ""

@@ -14,6 +14,7 @@ from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.review.other_repositories import OtherRepositories
 from synapse_git.history.lines.writers import YOU, explain_doubt
 from synapse_git.history.storage import turns
 from synapse_git.repo import guard_settings
@@ -29,6 +30,7 @@ def show_turn(
     changed = sorted({stored.path for stored in entries})
     wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
     not_hidden = turn_review.not_hidden()
+    others = in_other_repositories(work, agent, turn.number, stat=stat)
     with closing(TurnReview(work.store, work.tree)) as review:
         (summary,) = review.summaries(
             [turn], lambda root, path: wanted(root, path) and not_hidden(root, path), agent, counted=context.json
@@ -37,12 +39,20 @@ def show_turn(
             show_prompt = guard_settings.read(context.checkout).policy.show_task
             document = summary.document(show_prompt=show_prompt) | wanted.document()
             patch = {} if stat else work_access.patch_document(text(work, review, summary, patches.TO_APPLY))
-            output.structure(document | patch)
+            output.structure(document | patch | others.document())
             return
         options = pager.patch_options(work.tree.root, context.env, stat=stat)
         pager.show(text(work, review, summary, options), work.tree.root, context.env)
     _explain(context, work, agent, summary, in_paths=bool(paths))
     work_access.mention_unreadable(wanted.unreadable)
+    others.mention()
+
+
+def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) -> OtherRepositories:
+    words = ["diff", agent]
+    if stat:
+        words.append("--stat")
+    return OtherRepositories.of(work.store, agent, number, words)
 
 
 def _only_agent(context: Context, work: Work) -> str:

@@ -48,14 +48,17 @@ def read(store: Store) -> list[TurnEnd]:
 def begin(store: Store, agent: str) -> None:
     """The agent's last recorded turn has just begun. Its prompt answers the turns that had ended."""
     with store.transaction():
-        turn = turns.newest(store, agent)
-        if turn is None:
-            return
-        for earlier in _of(store, agent):
-            # A later session may have the same name. A prompt to it says nothing about work in another checkout.
-            if earlier.at and (earlier.session == turn.session or earlier.root == turn.root):
-                store.put_fact(_KIND, _key(earlier), None)
-        _put(store, TurnEnd(FORMAT, agent, turn.number, turn.session, turn.root))
+        if turn := turns.newest(store, agent):
+            answer(store, agent, turn.session, turn.root)
+            _put(store, TurnEnd(FORMAT, agent, turn.number, turn.session, turn.root))
+
+
+def answer(store: Store, agent: str, session: str, root: bytes | None = None) -> None:
+    """Drop the ended turns that a prompt to ``session`` answers. ``root``: where it stands, if in this repository."""
+    for earlier in _of(store, agent):
+        # A later session may have the same name. A prompt to it says nothing about work in another checkout.
+        if earlier.at and (earlier.session == session or earlier.root == root):
+            store.put_fact(_KIND, _key(earlier), None)
 
 
 def finish(store: Store, agent: str, at: float, *, answer: str = "", error: str = "") -> None:

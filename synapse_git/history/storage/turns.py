@@ -31,6 +31,7 @@ class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
     ``prompt``: the start of the prompt on one printable line; '' if unknown or turned off.
     ``session``: the id of the session that had the name. ``root``: the checkout in which it began.
     ``format``: 0 for a turn of release 0.3.0, which has only its time.
+    ``histories``: if it spans several repositories, the names of their histories.
     """
 
     agent: str
@@ -41,6 +42,7 @@ class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
     session: str = ""
     root: bytes = b""
     format: int = 0
+    histories: tuple[str, ...] = ()
 
 
 _TURN = msgspec.msgpack.Decoder(Turn)
@@ -55,6 +57,13 @@ def record(store: Store, agent: str, at: float, *, prompt: str = "", session: st
             number = last.number + 1 if last else 1
             turn = Turn(agent, number, at, prompt=prompt, session=session, root=root, format=FORMAT)
             store.put_fact(_KIND, _key(turn), msgspec.msgpack.encode(turn))
+
+
+def link(store: Store, agent: str, histories: tuple[str, ...]) -> None:
+    """Note which histories may have the agent's last turn too."""
+    with store.transaction():
+        if last := newest(store, agent):
+            store.change_fact(_KIND, _key(last), msgspec.msgpack.encode(replace(last, histories=histories)))
 
 
 def forget_prompts(store: Store, agent: str) -> None:

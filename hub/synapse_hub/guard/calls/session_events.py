@@ -45,7 +45,7 @@ class SessionEvents:
         self._histories = histories
         self._calls = calls
         self._succession = Succession(sessions, ends, histories)
-        self._turns = AgentTurns(sessions.env, histories)
+        self._turns = AgentTurns(sessions.env, histories, sessions.id_of)
         self._questions = Questions(sessions, calls)
         self._turn_ends = TurnEnds(sessions, calls, self._turns, self._succession, claim_ends)
         # By the id of a subagent that names no session: the id of its session, '' if there is none.
@@ -133,6 +133,7 @@ class SessionEvents:
 
     def after_tool(self, run: HookRun) -> None:
         """Call this once the call has ended."""
+        self._turns.ran_tool(top(run.agent))
         if run.event.interrupted:
             self._turn_ends.stop(run.agent, run.home)
 

@@ -15,6 +15,7 @@ from dataclasses import replace
 from itertools import groupby
 from typing import NamedTuple
 
+from synapse_git.base.bounded import trim
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
@@ -37,6 +38,7 @@ from synapse_hub.threads import in_own_thread
 
 # Delays between the polls for an allowed commit. If its editor stays open for longer, the periodic poll finds it.
 _LOOKS_S = (0.05, 0.1, 0.2, 0.4, 1.0, 2.0)
+_MAX_AUTHORS = 1000
 
 log = logging.getLogger("synapse_hub")
 
@@ -77,11 +79,22 @@ class AfterCommit:
         self._expected: defaultdict[str, dict[int, Expected]] = defaultdict(dict)
         # By git dir, how many polls have not found the expected commit.
         self._looks: dict[str, int] = {}
+        # By author and git dir, where it has been allowed a commit since its last tool hook.
+        self._allowed_in: dict[str, dict[str, Checkout]] = {}
 
     def expect(self, here: Checkout, author: Author, paths: Sequence[str] | None = None) -> None:
         """``author`` may commit ``paths`` in ``here`` now. Start polling for that commit."""
         self._expected[here.git_dir][self._heads.log_size(here.git_dir)] = Expected(author, paths)
+        if not author.person:
+            self._allowed_in.setdefault(author.name, {})[here.git_dir] = here
+            trim(self._allowed_in, _MAX_AUTHORS)
         self._loop.start(self._look_soon(here))
+
+    def look_for_commits_of(self, agent: str) -> None:
+        """Look wherever it may have committed, without waiting for a poll: its turn may end before that."""
+        for here in list(self._allowed_in.pop(agent, {}).values()):
+            if os.path.isdir(here.git_dir):
+                self.look(here)
 
     def has_moved(self, git_dir: str) -> bool:
         """Would `look` find something? This needs no `Checkout`."""

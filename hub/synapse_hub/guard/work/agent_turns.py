@@ -6,19 +6,18 @@ import json
 import math
 import os
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.base import files
-from synapse_git.base.errors import CheckoutError
-from synapse_git.history.storage import turn_ends, turns
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect
 from synapse_hub.guard.work import parked_work
+from synapse_hub.guard.work.turn_records import TurnRecords
 from synapse_hub.watch.histories import Histories
 
 _MAX_TRANSCRIPT_BYTES = 1 << 20
@@ -27,9 +26,10 @@ _MAX_TRANSCRIPT_BYTES = 1 << 20
 class AgentTurns:
     """``env``: leads to the hub's state directory. ``agent`` is never a subagent."""
 
-    def __init__(self, env: Mapping[str, str], histories: Histories) -> None:
+    def __init__(self, env: Mapping[str, str], histories: Histories, session_of: Callable[[str], str]) -> None:
         self._env = env
         self._histories = histories
+        self._records = TurnRecords(env, histories, session_of)
 
     def prompted(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
         """A turn begins, unless the prompt is the agent program's own, such as the result of a background task."""
@@ -43,11 +43,15 @@ class AgentTurns:
             prompt = _last_prompt(dialect, event.transcript) if dialect.may_skip_prompt_hook else event.prompt
             self._work(agent, event, prompt, home, is_turn=True)
 
+    def ran_tool(self, agent: str) -> None:
+        """A call of the agent or a subagent has ended, and may have written in another repository."""
+        self._records.follow_writes(agent)
+
     def answered(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
         """The turn ends. Without a hook for prompts, one that has called no tool becomes known only now."""
         if DIALECTS[event.harness].may_skip_prompt_hook:
             self.calls_tool(agent, event, home)
-        is_shown = home is not None and guard_settings.read(home).policy.show_task
+        is_shown = home is None or guard_settings.read(home).policy.show_task
         self.stopped(agent, home, answer=event.answer if is_shown else "", error=event.error)
 
     def stopped(
@@ -56,37 +60,30 @@ class AgentTurns:
         known, now = agent_tasks.of(self._env, agent), time.time()
         if not known or known.since > if_begun_before or not (known.working or error):
             return
-        if home:
-            answer = agent_tasks.summary(answer, agent_tasks.MAX_ANSWER_CHARACTERS)
-            with suppress(CheckoutError):
-                store = self._histories.of(home).store
-                turn_ends.finish(store, agent, now, answer=answer, error=agent_tasks.summary(error))
+        answer = agent_tasks.summary(answer, agent_tasks.MAX_ANSWER_CHARACTERS)
+        self._records.finish(agent, now, home, answer=answer, error=agent_tasks.summary(error))
+        known = agent_tasks.of(self._env, agent) or known  # it may list more histories now
         parked_work.check(self._histories, agent)
         agent_tasks.put(self._env, agent, known._replace(working=False, since=now, question=None))
 
     def _work(self, agent: str, event: AgentEvent, prompt: str, home: Checkout | None, *, is_turn: bool) -> None:
+        if is_turn:
+            self._records.answer(agent, event.session)
         known, now = agent_tasks.of(self._env, agent) or AgentTask(), time.time()
-        # Outside of a guarded repository the setting is unknown, so no prompt is kept.
-        shown = home is not None and guard_settings.read(home).policy.show_task
-        if home:
-            known = known.with_prompt(prompt) if shown else AgentTask()
+        # Outside of a guarded repository the setting is unknown, so the prompt becomes no task.
+        if home and guard_settings.read(home).policy.show_task:
+            known = known.with_prompt(prompt)
+        elif home:
+            known, prompt = known._replace(task="", later=""), ""
+        if is_turn:
+            known = known.with_new_turn(now)
         agent_tasks.put(self._env, agent, known._replace(working=True, since=now, question=None))
         if is_turn:
             self._forget_named_files(agent)
             parked_work.check(self._histories, agent)  # no hook may have reported the end of the last turn
-        if not home:
-            return
-        with suppress(CheckoutError):  # a broken history must not keep the call from being checked
-            store, root = self._histories.of(home).store, os.fsencode(os.path.realpath(home.outer.root))
-            if not is_turn:
-                turn_ends.resume(store, agent)
-                return
-            if not shown:
-                turns.forget_prompts(store, agent)
-                turn_ends.forget_answers(store, agent)
-            start = agent_tasks.summary(prompt) if shown else ""
-            turns.record(store, agent, now, prompt=start, session=event.session, root=root)
-            turn_ends.begin(store, agent)
+            self._records.begin(agent, event.session, now, prompt, home)
+        else:
+            self._records.resume(agent)
 
     def _forget_named_files(self, agent: str) -> None:
         """Naming one of the person's files lets it into the agent's commits of that turn only."""

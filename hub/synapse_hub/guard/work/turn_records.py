@@ -1,0 +1,147 @@
+"""Record a session's turn in the history of each repository that it concerns.
+
+The repository in which the session stands records the turn at its prompt, and any other one after
+the first write there. All records have the prompt's time, which identifies the turn across them.
+A history that fails is skipped, since it must not keep a call from being checked.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import threading
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import closing, suppress
+
+from synapse_git.agents import agent_tasks
+from synapse_git.agents.agent_tasks import AgentTask
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.work.checkout_work import is_called
+from synapse_git.history.storage import location, makers, turn_ends, turns
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import checkout, git, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.work import git_settings
+from synapse_hub.watch.histories import Histories
+
+_MAX_SESSIONS = 1000
+# The names have to fit into the agent's task file.
+_MAX_HISTORIES = 200
+
+
+class TurnRecords:
+    """``agent`` is never a subagent. ``session_of``: gives the id of an agent's session."""
+
+    def __init__(self, env: Mapping[str, str], histories: Histories, session_of: Callable[[str], str]) -> None:
+        self._env = env
+        self._histories = histories
+        self._session_of = session_of
+        self._lock = threading.Lock()
+        # By agent. A prompt goes to disk only where a repository's setting allows that.
+        self._prompts: dict[str, str] = {}
+
+    def begin(self, agent: str, session: str, start: float, prompt: str, home: Checkout | None) -> None:
+        """Record a turn in ``home``, and keep its prompt for other repositories."""
+        self._prompts[agent] = agent_tasks.summary(prompt)
+        trim(self._prompts, _MAX_SESSIONS)
+        if home:
+            with suppress(CheckoutError):
+                self._record(self._histories.of(home).store, agent, session, start, home)
+
+    def follow_writes(self, agent: str, *, with_commits: bool = False) -> None:
+        """Record the agent's last turn in each further repository in which it has written."""
+        task = self._task(agent)
+        start = task.turn_start
+        if not start:
+            return
+        for history in self._histories.running():
+            with suppress(CheckoutError):
+                last = turns.newest(history.store, agent)
+                if last and last.start >= start:
+                    continue
+                roots = turn_review.written_roots(history.store, agent, start, math.inf)
+                if not roots and with_commits and _has_committed(history.store, agent, start):
+                    roots = history.worktree_roots()
+                if roots:
+                    self._record(history.store, agent, self._session_of(agent), start, _checkout_at(roots[0]))
+                    if not task.working:
+                        turn_ends.finish(history.store, agent, task.since)
+
+    def finish(self, agent: str, at: float, home: Checkout | None, *, answer: str, error: str) -> None:
+        """End the turn wherever it is recorded. Outside of ``home``, the answer goes where the prompt went."""
+        self.follow_writes(agent, with_commits=True)
+        task = self._task(agent)
+        home_name = ""
+        if home:
+            with suppress(CheckoutError):
+                store = self._histories.of(home).store
+                last = turns.newest(store, agent)
+                if last and last.start >= task.turn_start:  # else it has only gone there with `cd`
+                    home_name = os.path.basename(store.folder)
+                    turn_ends.finish(store, agent, at, answer=answer, error=error)
+
+        def finish_elsewhere(store: Store) -> None:
+            turn = turns.newest(store, agent)
+            if turn and turn.start == task.turn_start:
+                turn_ends.finish(store, agent, at, answer=answer if turn.prompt else "", error=error)
+            else:  # it has only the turn into which the person typed the last prompt
+                turn_ends.finish(store, agent, at)
+
+        self._in_each(set(task.histories) - {home_name}, finish_elsewhere)
+
+    def resume(self, agent: str) -> None:
+        """See `turn_ends.resume`."""
+        self._in_each(self._task(agent).histories, lambda store: turn_ends.resume(store, agent))
+
+    def answer(self, agent: str, session: str) -> None:
+        """The next prompt has come, so the finished turns no longer need the person."""
+        self.follow_writes(agent, with_commits=True)  # a background job may have written since
+        self._in_each(self._task(agent).histories, lambda store: turn_ends.answer(store, agent, session))
+
+    def _task(self, agent: str) -> AgentTask:
+        return agent_tasks.of(self._env, agent) or AgentTask()
+
+    def _record(self, store: Store, agent: str, session: str, start: float, here: Checkout) -> None:
+        prompt = self._prompts.get(agent, "")
+        if not guard_settings.read(here).policy.show_task:
+            prompt = ""
+            turns.forget_prompts(store, agent)
+            turn_ends.forget_answers(store, agent)
+        root = os.fsencode(os.path.realpath(here.outer.root))
+        task = self._add_history(agent, os.path.basename(store.folder))
+        turns.record(store, agent, start, prompt=prompt, session=session, root=root)
+        turn_ends.begin(store, agent)
+        if len(task.histories) > 1:
+            self._in_each(task.histories, lambda other: turns.link(other, agent, task.histories))
+
+    def _add_history(self, agent: str, name: str) -> AgentTask:
+        with self._lock:  # parallel calls may each write in another repository
+            task = self._task(agent)
+            if name not in task.histories:
+                task = task._replace(histories=(*task.histories, name)[-_MAX_HISTORIES:])
+                agent_tasks.put(self._env, agent, task)
+        return task
+
+    def _in_each(self, names: Iterable[str], update: Callable[[Store], None]) -> None:
+        """Update the histories with these names, also those that have stopped running."""
+        running = {history.store.folder: history.store for history in self._histories.running()}
+        for name in names:
+            folder = f"{location.top(os.environ)}/{name}"
+            with suppress(CheckoutError):
+                if folder in running:
+                    update(running[folder])
+                elif location.exists(folder):
+                    with closing(Store(folder)) as store:
+                        update(store)
+
+
+def _has_committed(store: Store, agent: str, since: float) -> bool:
+    return any(is_called(maker.agent, agent) for maker in makers.commits_since(store, since).values())
+
+
+def _checkout_at(root: str) -> Checkout:
+    here = checkout.around_hook(root, git.scrubbed(os.environ)).outer
+    here.settings = git_settings.of(here)
+    return here
