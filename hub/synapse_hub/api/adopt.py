@@ -35,8 +35,6 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(body.root)))
     if not os.path.isabs(root) or "\0" in root or not body.writer or not body.to.isprintable():
         raise Rejected("INVALID_REQUEST", "root must be an absolute path, and writer and to names")
-    if body.agent and body.to not in ("", body.agent):
-        raise Rejected("NOT_OWNER", "only the user may give lines to another writer", "Ask the user")
     paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
     asked = Adoption(body.writer, body.agent, body.to, paths)
     try:

@@ -184,8 +184,11 @@ class Hooks:
         guard, here = self._guard, self.checkout_at(root)
         if not here.outer.installed():
             raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
+        fix = f"Ask the user to run: {adoption.users_command(here.root, request)}"
+        if request.actor and request.receiver != request.actor:
+            raise Rejected("NOT_OWNER", "only the user may give lines to another writer", fix)
         if request.actor and not guard.works_in(request.actor, here.outer):
-            raise Rejected("NOT_OWNER", "an agent may adopt lines only in a checkout where it works", "Ask the user")
+            raise Rejected("NOT_OWNER", "an agent may adopt lines only in a checkout where it works", fix)
         outcome = adoption.adopt(guard.sessions, guard.work.checkout(here), request)
         if outcome.adopted:
             self._after_adoption.follow(here, request, outcome.adopted)

@@ -34,7 +34,7 @@ def adopt(sessions: Sessions, watched: WatchedCheckout, request: Request) -> Out
         adopted = [path for path, some in owners.items() if any(successors[owner] for owner in some)]
         left = [path for path, some in owners.items() if not all(successors[owner] for owner in some)]
         if left and not adopted:
-            raise _refusal(request)
+            raise _refusal(watched.root, request)
         relabel.files(recorder.store, recorder.id, adopted, lambda owner: successors.get(owner) or owner)
         watched.version += 1
     watched.wake()
@@ -68,7 +68,7 @@ def _is_working(sessions: Sessions, agent: str) -> bool:
     return sessions.is_live(agent) and (task is None or task.working)
 
 
-def _refusal(request: Request) -> Rejected:
+def _refusal(root: str, request: Request) -> Rejected:
     whose = "the user's" if request.writer == YOU else f"{texts.said(request.writer)}'s"
     detail = (
         f"those lines are {whose}. An agent may adopt only what an earlier session has left, what is uncertain, "
@@ -76,8 +76,14 @@ def _refusal(request: Request) -> Rejected:
     )
     if request.writer.endswith(f" or {YOU}"):
         detail = "those lines may be the user's edits"
-    receiver = request.actor.partition(agent_names.SUBAGENT)[0]
+    return Rejected("NOT_OWNER", detail, f"If they are yours, ask the user to run: {users_command(root, request)}")
+
+
+def users_command(root: str, request: Request) -> str:
+    """The command by which the user does what an agent has asked for, in any directory."""
+    receiver = request.to or request.actor.partition(agent_names.SUBAGENT)[0]
     typed = f"synapse-git adopt {texts.shell_operand(request.writer)} --to {texts.shell(receiver)}"
+    typed += f" -C {texts.shell(root)}"
     if request.pathspecs:
         typed += " -- " + " ".join(texts.shell(f":/{path}") for path in request.pathspecs)
-    return Rejected("NOT_OWNER", detail, f"If they are yours, ask the user to run: {typed}")
+    return typed
