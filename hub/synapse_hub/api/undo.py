@@ -12,12 +12,19 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.undo import request as undo_request
+from synapse_git.changes.work.checkout_work import matches
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_own_thread
+
+
+class LinesBody(Body, frozen=True, kw_only=True):
+    path: WirePath
+    first: int
+    last: int
 
 
 class UndoBody(Body, frozen=True, kw_only=True):
@@ -34,6 +41,10 @@ class UndoBody(Body, frozen=True, kw_only=True):
     dry_run: bool = False
     only_sure: bool = False
     with_doubtful: bool = False
+    lines: tuple[LinesBody, ...] = ()
+    changes: tuple[str, ...] = ()
+    list_changes: bool = False
+    committed: bool = False
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
@@ -49,7 +60,15 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         raise Rejected("NOT_OWNER", "a doubtful change may be the user's edit, so only the user may undo it")
     if min(body.turn, body.since) < 0 or sum(map(bool, (body.last, body.turn, body.since))) > 1:
         raise Rejected("INVALID_REQUEST", "give at most one of last, turn and since. Turns are numbered from 1")
+    if body.committed and not (body.last or body.turn or body.since):
+        raise Rejected("INVALID_REQUEST", "committed needs one of last, turn and since")
     paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
+    ranges = []
+    for lines in body.lines:
+        path = repo_paths.normalise(repo_paths.from_wire(lines.path))
+        if not (0 < lines.first <= lines.last and paths and matches(path, paths)):
+            raise Rejected("INVALID_REQUEST", "each of lines needs a file among paths, and 1 <= first <= last")
+        ranges.append(undo_request.LineRange(path, lines.first, lines.last))
     asked = undo_request.Request(
         body.writer,
         body.agent,
@@ -61,6 +80,10 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         body.dry_run,
         body.only_sure,
         with_doubtful=body.with_doubtful,
+        lines=ranges,
+        changes=body.changes,
+        lists_changes=body.list_changes,
+        committed=body.committed,
     )
     try:
         outcome = await in_own_thread(host.undoing.undo, root, asked)
@@ -76,6 +99,8 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         "refused": outcome.refused,
         "id": outcome.id or None,
     }
+    if outcome.changes:
+        document["changes"] = [*map(_row, outcome.changes)]
     if outcome.unchecked:
         document["unchecked"] = repo_paths.paths_to_wire(outcome.unchecked)
     if outcome.preview:

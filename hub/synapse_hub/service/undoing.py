@@ -52,7 +52,7 @@ def _undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
     if paths := [file.path for file in outcome.done]:
         part = _turns_in_words(outcome.turns)
         has_rest = any(place.why != "doubtful" for place in outcome.left)
-        whole_turns = () if request.pathspecs or has_rest else tuple(outcome.turns)
+        whole_turns = () if request.pathspecs or outcome.changes or has_rest else tuple(outcome.turns)
         activity.record(
             history.store,
             activity.Action.UNDO,

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo import placing
-from synapse_git.changes.undo.lineages import MAX_ENTRIES, Lineages
+from synapse_git.changes.undo.committed import CommittedUndo
+from synapse_git.changes.undo.lineages import MAX_ENTRIES, Lineage, Lineages
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import Proposal
 from synapse_git.changes.undo.turn_choice import ChosenTurns
@@ -29,9 +30,13 @@ def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: boo
         starts[stored.path] = min(stored.id, starts.get(stored.path, stored.id))
     changed = {file.path: file for file in work.files()}
     files = []
+    uncommitted = set()
     for lineage in follow.starting_at(starts):
         if not any(chosen.includes(change.stored) for change in lineage.changes):
             continue
+        if request.committed and not _is_uncommitted(work, follow, lineage):
+            continue
+        uncommitted.update(lineage.paths)
         now = changed.get(lineage.paths[-1])
         if any(matches(name, request.pathspecs) for name in lineage.paths):
             files.append(TurnFile(work, versions, chosen, lineage, undone, is_filtered=bool(now and now.is_filtered)))
@@ -42,8 +47,18 @@ def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: boo
             proposal.left.append(Left(file.path, "inherited"))
         elif undone_file := file.propose(proposal, force=request.force):
             undone_files.append(undone_file)
+    if request.committed:
+        undone_files += CommittedUndo(work, versions, chosen, proposal).propose(request, uncommitted)
     placing.add_steps(work, versions, undone_files, Writer((chosen.agent,)), proposal)
     return proposal
+
+
+def _is_uncommitted(work: Work, follow: Lineages, lineage: Lineage) -> bool:
+    """Does the file differ from HEAD, and has no commit changed it since the turns?"""
+    entries = [change.stored for change in lineage.changes if change.stored]
+    has_committed_rename = any(rename.is_committed for rename in lineage.renames)
+    is_changed = work.file(lineage.paths[-1]) is not None
+    return is_changed and not has_committed_rename and all(map(follow.has_same_head, entries))
 
 
 def _first_entries(work: Work, chosen: ChosenTurns, request: Request, proposal: Proposal) -> dict[str, int]:

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from synapse_git.changes.dividing import file_cuts
 from synapse_git.changes.dividing.cuts import Cut
-from synapse_git.changes.undo import added_layout
+from synapse_git.changes.undo import added_layout, hunks
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Step
 from synapse_git.changes.work import separation
@@ -26,7 +26,8 @@ def stripper(request: Request, *, inherited: bool) -> Strip:
         kept = set()
         for owner in owners:
             is_off_limits = (owner.inherited and not inherited) or (owner.adopted_from and request.actor)
-            if not chosen(owner) or (is_off_limits and not request.is_move) or request.spares(owner):
+            is_spared = request.spares(owner) or hunks.is_spared(owner)
+            if not chosen(owner) or (is_off_limits and not request.is_move) or is_spared:
                 kept.add(owner)
             elif owner.how == "git" or owner.is_doubtful:
                 continue

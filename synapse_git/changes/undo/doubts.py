@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.turn_choice import ChosenTurns
-from synapse_git.changes.work.checkout_work import Work, names_of
+from synapse_git.changes.work.checkout_work import Work, matches, names_of
 from synapse_git.history.lines.writers import YOU, explain_doubt
 
 
@@ -18,6 +18,11 @@ def left(work: Work, request: Request, turns: ChosenTurns | None) -> Iterator[Le
     if turns and not in_turns:
         return
     person = "the user" if request.actor else YOU
+    if turns and request.committed and not request.with_doubtful:
+        for path, doubt in in_turns.items():  # committed lines have no owners
+            if matches(path, request.pathspecs):
+                yield Left(path, "doubtful", [f"{turns.agent} or {YOU}"], detail=explain_doubt(doubt, person))
+        return
     for file in work.files(request.pathspecs):
         owners = [owner for owner in file.owners if request.may_mean(owner) and not request.selects(owner)]
         if owners and (not turns or file.path in in_turns):

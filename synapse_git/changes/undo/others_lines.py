@@ -39,4 +39,4 @@ def _is_others(line: Line, request: Request) -> bool:
     if not line.added_by or line.touch_up or not is_significant(line.text):
         return False
     owners = (owner for owner in line.added_by if request.with_doubtful or not owner.is_doubtful)
-    return not any(owner.may_be(request.writer) or owner.how == "git" for owner in owners)
+    return not any(owner.may_be(request.writer) or request.selects(owner) or owner.how == "git" for owner in owners)

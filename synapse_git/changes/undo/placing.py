@@ -20,6 +20,7 @@ class UndoneFile(NamedTuple):
 
     ``lines``: its replayed line owners, if it is text. ``span``: when it was ``target``, if it ever was.
     ``heir``: whose the lines are that come back, if only one writer had changes in the file.
+    ``is_committed``: see `Step`.
     """
 
     source: str
@@ -28,6 +29,7 @@ class UndoneFile(NamedTuple):
     lines: list[Line] | None
     span: Span | None
     heir: Writer | None
+    is_committed: bool = False
 
 
 def add_steps(
@@ -52,6 +54,8 @@ def add_steps(
         if old and old.destination not in ("", path):
             step = step._replace(moves_to=old.destination)
         file = arriving.get(path) or leaving[path]
+        if file.is_committed:
+            step = step._replace(heir=file.heir, is_committed=True)
         if old in (None, file) and {file.source, file.destination} <= {"", path}:
             step = step._replace(lines=file.lines)
         if step.target != versions.load(present[path]):

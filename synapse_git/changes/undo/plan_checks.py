@@ -70,13 +70,14 @@ def with_returning_markers(work: Work, proposal: Proposal) -> set[str]:
     return paths
 
 
-def leave_resolutions(work: Work, paths: Collection[str], proposal: Proposal) -> None:
-    """Take ``paths``, which would get conflict markers, out of the undo."""
+def leave_resolutions(work: Work, paths: Collection[str], proposal: Proposal, *, refuses: bool) -> None:
+    """Take ``paths``, which would get conflict markers, out of the undo. ``refuses``: they stop all of it."""
+    places = proposal.obstacles if refuses else proposal.left
     staged = index.Index(work.tree, f"{work.tree.git_dir}/index").entries(paths)
     for path in sorted(paths):
         # A file that Git still lists as unmerged stops the whole undo.
         if path not in staged or staged[path].mode:
-            proposal.left.append(Left(path, "conflict_markers", detail=_MARKERS))
+            places.append(Left(path, "conflict_markers", detail=_MARKERS))
             proposal.withdraw(path)
 
 

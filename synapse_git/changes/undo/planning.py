@@ -8,17 +8,22 @@ from itertools import islice
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, sqlite_files
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.dividing import file_cuts
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Tie
 from synapse_git.changes.dividing.divide import divide
-from synapse_git.changes.plumbing import filters
+from synapse_git.changes.plumbing import filters, index
 from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo import (
     by_turn,
     by_writer,
     doubts,
+    file_offers,
     hidden_content,
+    hunks,
     ignored_files,
+    narrowing,
     others_lines,
     plan_checks,
     rewinds,
@@ -27,7 +32,8 @@ from synapse_git.changes.undo import (
 from synapse_git.changes.undo import newest as undo_newest
 from synapse_git.changes.undo import steps as undo_steps
 from synapse_git.changes.undo import trails as undo_trails
-from synapse_git.changes.undo.request import Left, Request, Updated
+from synapse_git.changes.undo.later_changes import LaterChanges
+from synapse_git.changes.undo.request import Left, Offer, Request, Updated
 from synapse_git.changes.undo.steps import Proposal, Step
 from synapse_git.changes.undo.trails import Trail
 from synapse_git.changes.undo.turn_choice import ChosenTurns
@@ -35,6 +41,7 @@ from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.changes.work.separation import Selection, Strip
 from synapse_git.history.recovery import databases
+from synapse_git.repo import refs
 
 _MAX_SEARCHED_TURNS = 20
 _UNCONVERTED = "it has a filter, and the hub runs none in a submodule. To discard all changes in it, use git restore"
@@ -47,6 +54,7 @@ class Plan(NamedTuple):
 
     ``turns``: None for the undo of a writer. ``guessed``: the paths with changes that are only probably the writer's.
     ``cuts``: what was checked for ties. ``trails``: by path. ``with_markers``: the paths that get conflict markers.
+    ``changes``: see `Outcome`.
     """
 
     steps: list[Step]
@@ -59,6 +67,7 @@ class Plan(NamedTuple):
     cuts: Sequence[Cut]
     trails: Mapping[str, Trail]
     with_markers: set[str]
+    changes: Sequence[Offer]
 
     @property
     def is_empty(self) -> bool:
@@ -80,24 +89,42 @@ def plan(work: Work, request: Request) -> Plan:
     else:
         strip = by_writer.stripper(request, inherited=inherited)
         proposal, trails = _propose_writer(work, request, strip)
+    began = turns.start if turns else _began(proposal)
     proposal.left += doubts.left(work, request, turns)
+    if request.lines or request.changes or request.lists_changes:
+        writers = turns.writers if turns else frozenset({request.undone_writer})
+        narrowing.apply([*file_offers.of(work, proposal, strip, writers)], request, proposal)
+    if proposal.is_narrowed or request.committed:
+        trails = {path: trail for path, trail in trails.items() if proposal.unstages_all_of(path)}
+    if (turns or proposal.is_narrowed) and not request.force:
+        others_lines.check(work, request, proposal)
     _check_filters(work, proposal, force=request.force)
     _check_databases(work, proposal)
     plan_checks.refuse_blocked_paths(work, proposal)
     with_markers = plan_checks.with_returning_markers(work, proposal)
     if not request.force:
-        plan_checks.leave_resolutions(work, with_markers, proposal)
+        plan_checks.leave_resolutions(work, with_markers, proposal, refuses=request.committed)
     cuts: list[Cut] = []
     if request.force:
         proposal.obstacles = [obstacle for obstacle in proposal.obstacles if obstacle.why != "unverified"]
-    elif not _is_rewind(work, proposal):
-        began = turns.start if turns else _began(proposal)
+    elif not (request.lists_changes or _is_rewind(work, proposal)):
         cuts = [*_cuts(proposal, began), *_bystanders(work, proposal, strip, began)]
         ties = [tie for tie in divide(work, cuts) if tie.reason not in DOUBTS or not request.ignores_names]
         proposal.obstacles += [_obstacle(tie, turns) for tie in ties]
     steps = [_with_places(step, proposal) for step in proposal.steps.values()]
+    changes = proposal.chosen if proposal.is_narrowed or request.lists_changes else []
     return Plan(
-        steps, proposal.obstacles, proposal.left, ignored, proposal.guessed, strip, turns, cuts, trails, with_markers
+        steps,
+        proposal.obstacles,
+        proposal.left,
+        ignored,
+        proposal.guessed,
+        strip,
+        turns,
+        cuts,
+        trails,
+        with_markers,
+        changes,
     )
 
 
@@ -105,11 +132,23 @@ def _propose_turns(
     work: Work, request: Request, turns: ChosenTurns, *, inherited: bool
 ) -> tuple[Proposal, dict[str, Trail]]:
     proposal = by_turn.propose(work, turns, request, inherited=inherited)
-    trails = undo_trails.asked_for(undo_trails.of_turns(work, turns), request.pathspecs, proposal)
+    written = undo_trails.of_turns(work, turns)
+    if not (request.committed or proposal.steps or proposal.obstacles or proposal.left):
+        # The recorded changes do not show every commit, such as one that has renamed the file.
+        wider = by_turn.propose(work, turns, request._replace(committed=True), inherited=inherited)
+        proposal.left += [
+            Left(path, "committed") for path in wider.steps if _is_new_in_head(work, path, written.get(path))
+        ]
+    trails = undo_trails.asked_for(written, request.pathspecs, proposal)
     if not request.force:
-        others_lines.check(work, request, proposal)
         plan_checks.refuse_deleting_earlier_files(trails, proposal)
     return proposal, trails
+
+
+def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
+    """Has HEAD another version of this path than when the turns first wrote it here?"""
+    in_head = index.file_at(work.tree, refs.head(work.tree.git_dir), path)
+    return (trail.own[0].at_head if trail else "") != (in_head.key if in_head else "")
 
 
 def _propose_writer(work: Work, request: Request, strip: Strip) -> tuple[Proposal, dict[str, Trail]]:
@@ -178,7 +217,7 @@ def _check_databases(work: Work, proposal: Proposal) -> None:
 
 def _is_rewind(work: Work, proposal: Proposal) -> bool:
     """Does the whole checkout go back to a state that it has really had? Nothing can have been built on the changes."""
-    if {*proposal.steps, *proposal.cuts} - proposal.earlier.keys():
+    if proposal.is_narrowed or {*proposal.steps, *proposal.cuts} - proposal.earlier.keys():
         return False
     written = [span.start for span in proposal.earlier.values()]
     written += [file.state.copy.at for file in work.files() if file.path not in proposal.steps]
@@ -202,9 +241,16 @@ def _cuts(proposal: Proposal, began: float) -> Iterator[Cut]:
 def _bystanders(work: Work, proposal: Proposal, strip: Strip, began: float) -> Iterator[Cut]:
     """The changed files that stay as they are. Lines from after ``began`` may use a name that the undo takes away."""
     involved = {*proposal.steps, *proposal.cuts}
+    if any(step.is_committed for step in proposal.steps.values()):
+        versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+        yield from LaterChanges(work, versions, began).cuts(involved)
+        return
     for file in file_cuts.relevant(work.files(), involved):
         lines = None if file.path in involved else file_cuts.lines_of(work, file)
         if lines is not None:
+            has_spared = proposal.is_narrowed and strip(file.owners) != file.owners
+            if has_spared:
+                lines = hunks.only_at([], lines, strip)
             selection = Selection(lines, [not line.removed_by for line in lines])
             yield Cut(
                 file_cuts.paths_of(file),
@@ -212,16 +258,17 @@ def _bystanders(work: Work, proposal: Proposal, strip: Strip, began: float) -> I
                 separation.join(selection.texts),
                 lambda owners: bool(strip(owners)),
                 is_earlier=True,
-                may_depend=file.state.copy.at > began,
+                may_depend=has_spared or file.state.copy.at > began,
             )
 
 
 def _obstacle(tie: Tie, turns: ChosenTurns | None) -> Left:
     if tie.reason == "unverified":
         return Left(tie.path, "unverified", detail=tie.detail)
+    kept = frozenset(map(hunks.real_writer, tie.kept))
     if turns:
-        return turns.built_on(tie.path, tie.kept, tie.line, tie.detail)
-    return Left(tie.path, "built_on", names_of(tie.kept), tie.line, tie.detail)
+        return turns.built_on(tie.path, kept, tie.line, tie.detail)
+    return Left(tie.path, "built_on", names_of(kept), tie.line, tie.detail)
 
 
 def _with_places(step: Step, proposal: Proposal) -> Step:

@@ -7,8 +7,9 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from synapse_git.base import repo_paths
 from synapse_git.changes.work.checkout_work import by, is_called
-from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.lines.writers import PERSON, YOU, Writer
 
 Result = Literal["deleted", "clean", "modified", "restored"]
 Why = Literal[
@@ -28,7 +29,46 @@ Why = Literal[
     "name_taken",
     "existed_before",
     "conflict_markers",
+    "no_change",
 ]
+
+
+class Offer(msgspec.Struct, frozen=True):
+    """A change that can be undone by itself. ``id``: valid for as long as the file stays as it is.
+
+    ``whole``: '' for a hunk, or else what happened to the file. ``first``, ``last``: the lines that it touches,
+    0 for none. ``diff``: its lines and their context, each with its sign.
+    """
+
+    id: str
+    path: str
+    whole: str
+    first: int
+    last: int
+    diff: tuple[str, ...]
+
+    @property
+    def lines(self) -> str:
+        return str(self.first) if self.first == self.last else f"{self.first}-{self.last}"
+
+    @property
+    def place(self) -> str:
+        shown = repo_paths.show(self.path)
+        return shown if self.whole else f"{shown}:{self.lines}"
+
+
+class LineRange(NamedTuple):
+    """Lines of a file as it is now, counted from 1. ``last`` is included."""
+
+    path: str
+    first: int
+    last: int
+
+    def chooses(self, offer: Offer) -> bool:
+        """Does it touch this hunk, or cover this new file?"""
+        if offer.whole:
+            return self.first <= offer.first and offer.last <= self.last
+        return self.first <= offer.last and offer.first <= self.last
 
 
 class Request(NamedTuple):
@@ -39,6 +79,8 @@ class Request(NamedTuple):
     ``only_sure``: leave the changes that are only probably the writer's. ``ignores_names``: `DOUBTS` tie nothing.
     ``is_move``: the changes live on in another worktree, so an agent also takes out what it has adopted.
     ``with_doubtful``: also take the changes that are the agent's or the person's.
+    ``lines``: in these files, only the changes there. ``changes``: only the `Offer`s with these ids.
+    ``lists_changes``: return the offers, and change nothing. ``committed``: also what the turns have in commits.
     """
 
     writer: str
@@ -53,10 +95,18 @@ class Request(NamedTuple):
     ignores_names: bool = False
     is_move: bool = False
     with_doubtful: bool = False
+    lines: Sequence[LineRange] = ()
+    changes: Sequence[str] = ()
+    lists_changes: bool = False
+    committed: bool = False
 
     @property
     def acting(self) -> Writer:
         return Writer((self.actor,)) if self.actor else PERSON
+
+    @property
+    def undone_writer(self) -> Writer:
+        return PERSON if self.writer == YOU else Writer((self.writer,))
 
     def selects(self, writer: Writer) -> bool:
         """Are the changes of ``writer`` among those that are asked for?"""
@@ -80,6 +130,7 @@ class Done(msgspec.Struct, frozen=True):
 
     ``kept``: `recover` can reverse it. ``writers``: whose changes it still has; None in a dry run.
     ``guessed``: some of what is undone is only probably the writer's. ``conflict_markers``: it has those again.
+    ``committed``: a commit keeps what is undone.
     """
 
     path: str
@@ -88,6 +139,7 @@ class Done(msgspec.Struct, frozen=True):
     writers: Sequence[str] | None = None
     guessed: bool = False
     conflict_markers: bool = False
+    committed: bool = False
 
 
 class Left(msgspec.Struct, frozen=True):
@@ -132,6 +184,7 @@ class Outcome(NamedTuple):
     them that has; else 0. ``preview``: for a dry run, what it would do. ``done`` is empty then.
     ``refused``: nothing is undone, for the reasons in ``left``. ``id``: names this undo for `recover --undo`.
     ``unchecked``: the paths without a check of names.
+    ``changes``: the listed ones, or the chosen ones if those are only a part.
     """
 
     done: list[Done]
@@ -144,3 +197,4 @@ class Outcome(NamedTuple):
     refused: bool = False
     id: str = ""
     unchecked: Sequence[str] = ()
+    changes: Sequence[Offer] = ()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import stat
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -9,7 +10,7 @@ from typing import NamedTuple
 from synapse_git.changes.dividing.cuts import Cut
 from synapse_git.changes.plumbing.index import file_at
 from synapse_git.changes.turns.file_versions import Version
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.request import Left, Offer
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
@@ -28,7 +29,8 @@ class Step(NamedTuple):
     ``lines``: the line owners before, if it is text. ``owned``: the owners afterwards, if they are known.
     ``heir``: otherwise, whose the lines are that come back.
     ``moves_to``: the path whose step takes over the content that this file has now.
-    ``places``: where a divided text changes.
+    ``places``: where a divided text changes. ``is_part``: only some of its hunks are undone.
+    ``is_committed``: HEAD may have some of what is undone.
     """
 
     path: str
@@ -40,6 +42,8 @@ class Step(NamedTuple):
     heir: Writer | None = None
     moves_to: str = ""
     places: tuple[Place, ...] = ()
+    is_part: bool = False
+    is_committed: bool = False
 
     @property
     def deletes(self) -> bool:
@@ -67,6 +71,7 @@ class Proposal:
     ``earlier``: the files that go back to a version which they have really had, and when that was.
     ``from_git``: the files whose target comes from Git. ``guessed``: those with changes of a probable writer.
     ``layout``: by path, the lines that go because others have only changed their layout.
+    ``chosen``: the changes that were asked for singly. ``is_narrowed``: other changes of the writer may stay.
     """
 
     steps: dict[str, Step] = field(default_factory=dict)
@@ -77,9 +82,15 @@ class Proposal:
     from_git: set[str] = field(default_factory=set)
     guessed: set[str] = field(default_factory=set)
     layout: dict[str, set[bytes]] = field(default_factory=dict)
+    chosen: list[Offer] = field(default_factory=list)
+    is_narrowed: bool = False
 
     def add(self, step: Step) -> None:
         self.steps[step.path] = step
+
+    def unstages_all_of(self, path: str) -> bool:
+        step = self.steps.get(path)
+        return step is not None and not (step.is_part or step.is_committed)
 
     def withdraw(self, path: str) -> None:
         """Leave this file as it is, and every file that would exchange a name with it."""
@@ -106,6 +117,10 @@ def load(work: Work, copy: Copy) -> Blob | None:
         return Blob(0, b"")
     content = work.store.blobs.get(copy.blob) if copy.blob and not copy.outdated else None
     return None if content is None else Blob(git_mode(copy.mode), content)
+
+
+def is_text(blob: Blob) -> bool:
+    return stat.S_ISREG(blob.mode) and blob.content is not None and b"\0" not in blob.content
 
 
 def places_of(cut: Cut) -> tuple[Place, ...]:

@@ -18,6 +18,8 @@ from synapse_git.history.storage.turns import Turn
 
 # An undo in a replay. It has no agents, so it counts as the person's.
 UNDO = Writer(how="background")
+# Whoever else has changed a file since a committed turn.
+LATER = Writer(how="probably")
 
 
 class ChosenTurns:
@@ -35,7 +37,7 @@ class ChosenTurns:
         self._request = request
         self._adopted = AdoptedEntries(work, request.writer)
         self._by_writer = {Writer((f"turn {turn.number}",)): turn for turn in every}
-        self._chosen = frozenset(Writer((f"turn {turn.number}",)) for turn in self.turns)
+        self.writers = frozenset(Writer((f"turn {turn.number}",)) for turn in self.turns)
         self._repairs = _repairs(request.writer, work.store.entries_naming(request.writer, self.start, self.end))
 
     def includes(self, stored: Stored | None) -> bool:
@@ -63,12 +65,12 @@ class ChosenTurns:
         return min([self.start, *(self._by_writer[writer].start for writer in writers)])
 
     def strip(self, owners: Writers) -> Writers:
-        return owners - self._chosen
+        return owners - self.writers
 
     def built_on(self, path: str, builders: Writers, line: int = 0, detail: str = "") -> Left:
         numbers = (turn.number for writer, turn in self._by_writer.items() if writer in builders)
         later = sorted(number for number in numbers if number > self.turns[0].number)
-        return Left(path, "built_on", self.names_of(builders), line, detail, later)
+        return Left(path, "built_on", self.names_of(builders - {LATER}), line, detail, later)
 
     def names_of(self, writers: Writers) -> list[str]:
         return names_of(Writer((self.agent,)) if writer in self._by_writer else writer for writer in writers)

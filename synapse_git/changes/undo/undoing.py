@@ -22,7 +22,7 @@ from synapse_git.changes.undo.unstaging import Unstaging
 from synapse_git.changes.work import patches, worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, names_of
 from synapse_git.history.lines import line_matching, line_owners
-from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
+from synapse_git.history.lines.writers import Cause
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.checkout.reading import Reading, has_content
 from synapse_git.history.recording.checkout.working_tree import git_mode
@@ -61,7 +61,9 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         _copy_large_files(recorder, work, request, cause_of)
         _repair_copies(work, request)
         plan = planning.plan(work, request)
-        outcome = _outcome_so_far(work, request, plan)
+        outcome = _outcome_so_far(work, request, plan)._replace(changes=plan.changes)
+        if request.lists_changes:
+            return outcome._replace(left=_sorted([*plan.obstacles, *plan.left]))
         with index.private_copy(work.tree) as real:
             staged = real.entries([step.path for step in plan.steps])
         steps = [step for step in plan.steps if _is_possible(step, staged.get(step.path), request, plan.obstacles)]
@@ -80,7 +82,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
             return outcome._replace(left=_sorted(left), preview=_preview(work, writes, plan))
         copies = {write.step.path: write.copy for write in writes}
         targets = {write.step.path: write.target for write in writes}
-        unstaging = Unstaging(work, files, staged, plan.strip, request.acting)
+        unstaging = Unstaging(work, files, staged, plan.strip, request)
         unstaging.begin([write.step for write in writes], targets, plan.trails)
         exact = {write.step.path: _with_exact_owners(write.step, files.get(write.step.path)) for write in writes}
         written = _write(work, writes, left)
@@ -105,7 +107,8 @@ def _outcome_so_far(work: Work, request: Request, plan: Plan) -> Outcome:
 
 
 def _done(plan: Plan, path: str, result: Result, copy: Copy, writers: Sequence[str] | None = None) -> Done:
-    return Done(path, result, _is_kept(copy), writers, path in plan.guessed, path in plan.with_markers)
+    is_committed = result != "clean" and any(step.is_committed and step.path == path for step in plan.steps)
+    return Done(path, result, _is_kept(copy), writers, path in plan.guessed, path in plan.with_markers, is_committed)
 
 
 def _sorted(left: Sequence[Left]) -> list[Left]:
@@ -300,11 +303,10 @@ def _record(
     store, by_path = recorder.store, {step.path: step for step in steps}
     undo_id = os.urandom(4).hex()
     call, reason = UNDO_CALL + undo_id, f"undo of {request.writer}"
-    writer = PERSON if request.writer == YOU else Writer((request.writer,))
 
     def cause(reading: Reading) -> Cause:
         step = by_path.get(reading.path)
-        return Cause(step.heir or writer, call, reason, restores=True) if step else cause_of(reading)
+        return Cause(step.heir or request.undone_writer, call, reason, restores=True) if step else cause_of(reading)
 
     for paths in index.batches(by_path):
         recorder.record(paths, cause, paths)
@@ -318,7 +320,8 @@ def _record(
             entry = replace(
                 entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone, places=step.places
             )
-            entry = replace(entry, undone_turns=tuple((request.writer, number) for number in turns))
+            if not step.is_part:
+                entry = replace(entry, undone_turns=tuple((request.writer, number) for number in turns))
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
     return undo_id
 

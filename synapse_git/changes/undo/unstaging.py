@@ -8,15 +8,17 @@ from collections.abc import Collection, Mapping, Sequence
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo import by_writer, hunks
 from synapse_git.changes.undo.moved_entries import MovedEntries
+from synapse_git.changes.undo.request import Request
 from synapse_git.changes.undo.steps import Step
 from synapse_git.changes.undo.trails import Trail
 from synapse_git.changes.work import separation, staged_versions, worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.work.separation import Strip
-from synapse_git.history.lines import line_matching
+from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import Writer, Writers
+from synapse_git.history.lines.writers import Writers
 from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.recovery import backups
 from synapse_git.repo import uncommitted
@@ -31,14 +33,15 @@ class Unstaging:
     """
 
     def __init__(
-        self, work: Work, files: Mapping[str, FileWork], staged: Mapping[str, TreeEntry], strip: Strip, actor: Writer
+        self, work: Work, files: Mapping[str, FileWork], staged: Mapping[str, TreeEntry], strip: Strip, request: Request
     ) -> None:
         self.kept_at: dict[str, float] = {}
         self._work = work
         self._files = files
         self._staged = staged
         self._strip = strip
-        self._actor = actor
+        self._actor = request.acting
+        self._strip_agent = by_writer.stripper(request, inherited=True)
         self._unstaged: set[str] = set()
         self._whole: set[str] = set()
 
@@ -59,7 +62,9 @@ class Unstaging:
                 file, entry = self._files.get(step.path), self._staged.get(step.path)
                 if file is None or entry == file.base or step.path in entries or moved.is_in_place(step.path):
                     continue
-                if entry is None:  # a staged deletion is the writer's only if the file is gone too
+                if step.is_committed:
+                    contents |= self._without_uncommitted(step, file, entry)
+                elif entry is None:  # a staged deletion is the writer's only if the file is gone too
                     entries |= {} if file.mode else {step.path: file.base}
                 elif file.mode and (step.path not in modified or _is_same(entry, file)):
                     entries[step.path] = file.base
@@ -93,6 +98,23 @@ class Unstaging:
 
     def _is_undone(self, owners: Writers) -> bool:
         return bool(owners) and not self._strip(owners)
+
+    def _without_uncommitted(self, step: Step, file: FileWork, entry: TreeEntry | None) -> dict[str, tuple[int, bytes]]:
+        """The staged version without the undone changes that HEAD lacks. The undo of a commit is not staged."""
+        if not (entry and step.target and step.target.mode and file.divisible_lines):
+            return {}
+        texts = line_owners.current(file.divisible_lines)
+        result = step.target.content or b""
+        if file.state.stored:
+            result = result.replace(b"\r\n", b"\n")
+        places = [(hunk.start, hunk.end, 0) for hunk in line_matching.hunks(texts, line_matching.split(result))]
+        lines = hunks.only_at(places, file.divisible_lines, self._strip_agent)
+        staged = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+        if not staged:
+            return {}
+        spans = separation.align(lines, line_matching.split(staged))
+        kept = separation.switched(spans, lambda owners: bool(owners) and not self._strip_agent(owners), on=False)
+        return {step.path: (entry.mode, separation.join(kept))}
 
     def _rest(self, step: Step, file: FileWork, entry: TreeEntry) -> Blob | None:
         """What remains of a staged version that is not the file's. None: all of it. No content: HEAD's entry."""

@@ -24,29 +24,47 @@ class UndoAdvice(NamedTuple):
     writer: str
     typed: CommandLine
     pathspecs: Sequence[str]
+    has_ranges: bool
 
     def for_turn(self, number: int) -> CommandLine:
         """The caller's command for another turn."""
         return self.typed._replace(words=self._undo_words(self.writer, "--turn", str(number)))
 
-    def for_doubtful(self, places: Sequence[Row], turns: Sequence[int]) -> list[str]:
+    def for_doubtful(self, places: Sequence[Row], turns: Sequence[int], *, is_refused: bool) -> list[str]:
         """How to see and take the doubtful changes that were left. The turn has its number: ``--last`` moves on."""
         paths = self._files(places)
         options = ["--with-doubtful"]
         if turns:
-            options = ["--turn" if len(turns) == 1 else "--since", str(turns[0]), *options]
+            options = [*_turn_options(turns), *options]
         command = self._undo_in(paths, self.writer, *options)
+        if self.has_ranges and is_refused:
+            command = str(self.typed._replace(words=self._undo_words(self.writer, *options)))
         if work_access.acting_agent(self.context):
             return [f"Leave those as they are. The user can undo them too: {command}"]
+        if "--committed" in self.typed.words:
+            return [f"To undo them too: {command}"]
         diff = work_access.for_files(self.context, self.work, ["diff", places[0]["writers"][0]], paths)
         return [f"To see them: {diff}", f"To undo them too: {command}"]
 
-    def ways_out(self, left: Sequence[Row], turns: Sequence[int]) -> list[str]:
-        """What to do about a refusal. The way that loses nothing comes first."""
+    def for_committed(self, places: Sequence[Row], turns: Sequence[int], *, is_refused: bool) -> str:
+        """How to take what was left because it is committed."""
+        words = self._undo_words(self.writer, *_turn_options(turns), "--committed")
+        if "--with-doubtful" in self.typed.words:
+            words.append("--with-doubtful")
+        command = self.typed._replace(words=words)
+        if self.has_ranges and not is_refused:  # those lines are undone, and others have their numbers now
+            whole = self._files(places)
+            command = work_access.for_files(self.context, self.work, words, whole)
+        return f"To take out what is committed too, without changing any commit: {command}"
+
+    def ways_out(self, left: Sequence[Row], turns: Sequence[int], *, is_part: bool) -> list[str]:
+        """What to do about a refusal. The way that loses nothing comes first. ``is_part``: hunks were chosen."""
         tied = [place for place in left if place["why"] == "built_on"]
         ways = []
         if tied:
             ways.append(self._by_hand(turns))
+        if is_part and any(self.writer in place["writers"] and not place["turns"] for place in tied):
+            ways.append("Or also choose the changes at those places.")
         builders = sorted({name for place in tied for name in place["writers"]} - {self.writer})
         if builders and not work_access.acting_agent(self.context):
             ways.append(self._builders_first(tied, builders, is_turn=bool(turns)))
@@ -57,7 +75,8 @@ class UndoAdvice(NamedTuple):
             paths = self._files(rewritten)
             command = self._undo_in(paths, self.writer)
             ways.append(f"To undo the changes of all its turns in {output.listed(paths)}: {command}")
-        ways.append("To undo only other files, name them: -- PATH")
+        if not self.has_ranges:
+            ways.append("To undo only other files, name them: -- PATH")
         if any(place["line"] for place in tied):
             forced = self.typed.adding("--force")
             ways.append(f"To undo it anyway, which may break or remove the other changes at those places: {forced}")
@@ -65,6 +84,8 @@ class UndoAdvice(NamedTuple):
 
     def _by_hand(self, turns: Sequence[int]) -> str:
         diff = self.typed._replace(words=["diff", self.writer])
+        if self.has_ranges:  # `diff` takes no lines
+            diff = work_access.for_files(self.context, self.work, diff.words, self.pathspecs)
         if len(turns) == 1:
             diff = diff.adding("--turn", str(turns[0]))
         return f"To keep the other changes, take these out by hand. To see them: {diff}"
@@ -107,6 +128,13 @@ class UndoAdvice(NamedTuple):
     def _undo_words(self, writer: str, *options: str) -> list[str]:
         """``--force`` is not passed on: the caller gave it for other changes."""
         words = ["undo", writer, *options]
-        if "--dry-run" in self.typed.words:
-            words.append("--dry-run")
+        if "--committed" in self.typed.words and {"--turn", "--since"}.intersection(options):
+            words.append("--committed")
+        for option in ("--patch", "--dry-run"):
+            if option in self.typed.words:
+                words.append(option)
         return words
+
+
+def _turn_options(turns: Sequence[int]) -> list[str]:
+    return ["--turn" if len(turns) == 1 else "--since", str(turns[0])]

@@ -6,7 +6,10 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+import msgspec
+
 from synapse_git.base import repo_paths, texts
+from synapse_git.changes.undo.request import Offer
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import turn_access, work_access
 from synapse_git.cli.common.context import Context
@@ -29,6 +32,8 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
     what = f"the changes by {work_access.called(context, writer)}"
     if turns:
         what = turn_access.called(writer, turns[0], turns[-1])
+    if chosen := changes(answer):
+        what = f"a part of {what} ({texts.few([offer.place for offer in chosen])})"
     report = _undone(context, writer, done, f"{'Would undo' if is_dry else 'Undid'} {what}")
     if not done and not left and not answer.get("ignored"):
         report += _nothing(context, writer, what, answer, advice)
@@ -37,12 +42,7 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
     elif left:
         report.append("Would leave:" if is_dry else "Not undone:")
     report += left_rows(context, work, writer, left)
-    if doubtful := [place for place in left if place["why"] == "doubtful"]:
-        report += advice.for_doubtful(doubtful, turns or ())
-    if answer.get("refused"):
-        report += advice.ways_out(left, turns or ())
-    if any(place["why"] == "committed" for place in left):
-        report.append("undo does not change commits. Use git revert for those.")
+    report += _next_steps(answer, advice)
     for key, heading in _KEPT_VERSIONS.items():
         if answer.get(key):
             report += [
@@ -50,11 +50,31 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
                 *_limited([f"  {_path(file)}: {_way_back(context, work, file)}" for file in answer[key]]),
             ]
     report += _unchecked_note(answer.get("unchecked", ()))
+    if not is_dry and any(file.get("committed") for file in done):
+        report.append("No commit was changed. To keep the undo, commit these files.")
     if is_dry:
         report.append("This was a dry run. Nothing was changed.")
     elif kept := [repo_paths.from_wire(file["path"]) for file in done if file["kept"]]:
         report.append(f"Reverse it: {_reversal(context, work, kept, answer.get('id', ''))}")
     return report
+
+
+def _next_steps(answer: Mapping[str, Any], advice: UndoAdvice) -> list[str]:
+    left, turns, is_refused = answer["left"], answer.get("turns") or (), bool(answer.get("refused"))
+    report = []
+    if doubtful := [place for place in left if place["why"] == "doubtful"]:
+        report += advice.for_doubtful(doubtful, turns, is_refused=is_refused)
+    if is_refused:
+        report += advice.ways_out(left, turns, is_part="changes" in answer)
+    if committed := [place for place in left if place["why"] == "committed"]:
+        report.append(advice.for_committed(committed, turns, is_refused=is_refused))
+    return report
+
+
+def changes(answer: Mapping[str, Any]) -> list[Offer]:
+    """The changes that the hub has listed, or that were chosen."""
+    rows = answer.get("changes", ())
+    return [msgspec.convert({**row, "path": repo_paths.from_wire(row["path"])}, Offer) for row in rows]
 
 
 def left_rows(context: Context, work: Work, writer: str, left: Sequence[Row]) -> list[str]:
@@ -98,6 +118,8 @@ def _result(context: Context, writer: str, file: Row) -> str:
         return "undone; its conflict markers are back"
     if file["result"] != "modified":
         return _RESULTS[file["result"]]
+    if file.get("committed"):
+        return "undone, as an uncommitted change"
     names = file.get("writers") or ()
     staying = [_changes_of(context, others)] if (others := [name for name in names if name != writer]) else []
     staying += [_changes_of(context, [writer], "other changes")] if writer in names else []
@@ -128,6 +150,8 @@ def _why(context: Context, work: Work, writer: str, place: Row) -> str:
     tied = f"an edit by {others} here depends on what would be undone"
     if others == YOU:
         tied = "your edit here depends on what would be undone"
+    elif not (later or names):
+        tied = "another change here depends on what would be undone"
     if detail:
         tied += f" ({detail})"
     return {

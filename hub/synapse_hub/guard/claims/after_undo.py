@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.base import texts
+from synapse_git.changes.undo.request import Offer, Outcome, Request
 from synapse_git.history.lines.writers import YOU, names
 from synapse_git.history.recording.recorder import Change
 from synapse_git.history.storage.records import Entry
@@ -21,6 +22,7 @@ from synapse_hub.guard.work.work_owners import WorkOwners
 
 # Each costs a query at every hook of the agent.
 _MAX_POLLED_FILES = 10
+_QUOTED_CHARACTERS = 80
 
 
 class AfterUndo:
@@ -34,7 +36,7 @@ class AfterUndo:
         undone = [file.path for file in outcome.done]
         if not undone or request.writer == YOU:
             return
-        self._tell(here, request, undone, outcome.turns)
+        self._tell(here, request, undone, outcome)
         recorder = self._work.checkout(here).recorder
         states = {path: recorder.store.file(recorder.id, path) for path in undone}
         writers = {here.spell(path): names(state.ownership.owners) for path, state in states.items() if state}
@@ -70,7 +72,7 @@ class AfterUndo:
             notices.post(listener, UndoReversed(here.root, agent, tuple(paths)))
         notices.forget_key(listener, *keys)
 
-    def _tell(self, here: Checkout, request: Request, undone: list[str], turns: Sequence[int]) -> None:
+    def _tell(self, here: Checkout, request: Request, undone: list[str], outcome: Outcome) -> None:
         if request.actor == request.writer or not self._sessions.is_live(request.writer):
             return
         notice = Undone(
@@ -78,11 +80,24 @@ class AfterUndo:
             owner=request.writer,
             paths=tuple(undone),
             actor=request.actor,
-            turns=len(turns),
+            turns=len(outcome.turns),
             by_number=bool(request.turn),
             entry=self._work.checkout(here).recorder.store.newest_entry_id(),
+            committed=request.committed,
+            changes=tuple((change.path, _describe(change)) for change in outcome.changes),
         )
         self._sessions.notices.post(self._sessions.listener(request.writer), notice)
+
+
+def _describe(change: Offer) -> str:
+    """Its place, and its first line of text. Numbers alone would not do, since the undo shifts them."""
+    if change.whole:
+        return f"{change.place} ({change.whole})"
+    for sign, verb in (("+", "wrote"), ("-", "deleted")):
+        for line in change.diff:
+            if line.startswith(sign) and (text := line[1:].strip()):
+                return f"{change.place} (where you {verb} `{texts.said(text, most=_QUOTED_CHARACTERS)}`)"
+    return change.place
 
 
 def poll_reversals(sessions: Sessions, work: WorkOwners, agent: str, here: Checkout) -> None:

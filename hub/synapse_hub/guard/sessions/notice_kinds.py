@@ -41,6 +41,7 @@ class Undone(msgspec.Struct, frozen=True, tag="undone"):
     """``actor``, '' for the person, has undone so many ``turns`` of ``owner``, or with 0 all of its changes.
 
     ``by_number``: the turn was named, so it need not be the last. ``entry``: the history's newest one after the undo.
+    ``changes``: if only some were chosen, the path and a description of each. ``committed``: also from commits.
     """
 
     root: str
@@ -50,6 +51,8 @@ class Undone(msgspec.Struct, frozen=True, tag="undone"):
     turns: int
     by_number: bool
     entry: int
+    changes: tuple[tuple[str, str], ...] = ()
+    committed: bool = False
 
 
 class UndoReversed(msgspec.Struct, frozen=True, tag="undo_reversed"):

@@ -64,7 +64,11 @@ def _undone(guard: Guard, here: Checkout, notice: kinds.Undone) -> Worded:
     paths = [path for path in notice.paths if not _is_recovered(recorder, path, after=notice.entry)]
     if not paths:
         return Worded("")
-    if not notice.turns:
+    places = _shown(paths)
+    if notice.changes:
+        what = "only your changes"
+        places = [described for path, described in notice.changes if path in paths] or places
+    elif not notice.turns:
         what = "your uncommitted changes"
     elif notice.turns > 1:
         what = f"the changes of your last {notice.turns} turns"
@@ -72,11 +76,13 @@ def _undone(guard: Guard, here: Checkout, notice: kinds.Undone) -> Worded:
         what = "the changes of one of your turns"
     else:
         what = "the changes of your last turn"
-    files = texts.few(_shown(paths), _MAX_UNDONE_FILES)
+    files = texts.few(places, _MAX_UNDONE_FILES)
     text = (
         f"synapse-git: {notice.actor or 'The user'} has undone {what} in {files}. That was deliberate: "
         "do not redo or recover them unless you are asked to. Read those files again before you edit."
     )
+    if notice.committed:
+        text += " Your commits stay as they are, and the undo is not committed."
     return Worded(text, [kinds.undo_key(notice.root, path) for path in paths])
 
 

@@ -1,0 +1,143 @@
+"""Propose the undo of turns in files that were committed since.
+
+The history does not follow committed lines. So the turns' patches are replayed, and all that happened to a
+file around them counts as the change of one other writer. `divide` then decides as for any undo.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from synapse_git.changes.dividing.cuts import Paths
+from synapse_git.changes.plumbing import file_merge, filters
+from synapse_git.changes.turns import file_versions
+from synapse_git.changes.turns.file_versions import FileVersions, Write
+from synapse_git.changes.undo import committed_files, hunks, steps
+from synapse_git.changes.undo.committed_files import CommittedFile
+from synapse_git.changes.undo.later_changes import LaterChanges
+from synapse_git.changes.undo.placing import UndoneFile
+from synapse_git.changes.undo.request import Left, Request
+from synapse_git.changes.undo.steps import Proposal
+from synapse_git.changes.undo.turn_choice import LATER, ChosenTurns
+from synapse_git.changes.work.checkout_work import Blob, Work, matches
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.line_owners import Line
+
+_Patch = tuple[Blob, Blob]
+"""A file before and after a change."""
+
+
+class CommittedUndo:
+    """Cuts and obstacles go into ``proposal``. Methods may raise `CheckoutError`."""
+
+    def __init__(self, work: Work, versions: FileVersions, chosen: ChosenTurns, proposal: Proposal) -> None:
+        self._work = work
+        self._versions = versions
+        self._chosen = chosen
+        self._proposal = proposal
+
+    def propose(self, request: Request, skipped: Collection[str]) -> list[UndoneFile]:
+        """What the files become, except those at the ``skipped`` paths."""
+        later = LaterChanges(self._work, self._versions, self._chosen.start)
+        files = []
+        for file in committed_files.find(self._work, self._versions, self._chosen, later, skipped):
+            if any(matches(version.path, request.pathspecs) for version in file.versions):
+                files.append(file)
+        self._versions.check_out(version for file in files for version in file.versions)
+        converted = self._work.tree.may_be_converted(file.now.path for file in files)
+        filtered = filters.with_clean_filter(self._work.tree.root, converted)
+        undone_files = []
+        for file in files:
+            if file.now.path in skipped:
+                self._refuse(file, "it was renamed between the turns. Undo them one by one")
+            elif undone := self._propose_file(file, is_filtered=file.now.path in filtered):
+                undone_files.append(undone._replace(heir=request.acting, is_committed=True))
+        self._proposal.from_git |= filtered
+        return undone_files
+
+    def _propose_file(self, file: CommittedFile, *, is_filtered: bool) -> UndoneFile | None:
+        path = file.now.path
+        blobs = [*filter(None, map(self._versions.load, file.versions))]
+        if len(blobs) < len(file.versions):
+            detail = "it is a submodule, or the history lacks one of its versions. Use git revert"
+            self._proposal.obstacles.append(Left(path, "failed", detail=detail))
+            return None
+        now, first = blobs[:2]
+        patches = list(zip(blobs[1::2], blobs[2::2], strict=True))
+        old_path = _earlier_path(file)
+        if not old_path:
+            self._refuse(file, "the file was renamed again")
+            return None
+        is_text = not is_filtered and all(steps.is_text(blob) or not blob.mode for blob in blobs)
+        reverted = self._reverted(patches, now, is_text=is_text)
+        if reverted == now and old_path == path:
+            return None
+        if reverted is None and not (is_text and all(blob.mode for blob in blobs)):
+            self._refuse(file, "the file was changed since" if now.mode else "the file was deleted since")
+            return None
+        target = reverted or now
+        paths = Paths(old_path if first.mode else "", old_path if target.mode else "", path if now.mode else "")
+        lines = None
+        if is_text:
+            lines = self._line_owners(paths, patches, now, reverted)
+            cut, _ = hunks.without(paths, lines, self._chosen.strip)
+            self._proposal.cuts[path] = cut
+            target = reverted or Blob(_earlier_mode(first, blobs[-1], now), cut.content)
+        return UndoneFile(paths.whole, paths.result, target, lines, None, None)
+
+    def _reverted(self, patches: Sequence[_Patch], now: Blob, *, is_text: bool) -> Blob | None:
+        """What Git's three-way merge makes of the undo. None for a conflict."""
+        for before, after in reversed(patches):
+            exists_throughout = before.mode and after.mode and now.mode
+            if now in (before, after):
+                now = before
+                continue
+            if not exists_throughout:
+                return None
+            content = None
+            if now.content == after.content:
+                content = before.content
+            elif before.content == after.content:
+                content = now.content
+            elif is_text:
+                base, ours, theirs = (blob.content or b"" for blob in (after, now, before))
+                content = file_merge.merge(self._work.tree, base=base, ours=ours, theirs=theirs)
+            if content is None:
+                return None
+            now = Blob(_earlier_mode(before, after, now), content)
+        return now
+
+    def _line_owners(self, paths: Paths, patches: Sequence[_Patch], now: Blob, reverted: Blob | None) -> list[Line]:
+        """Replay the patches. Among equal lines a replay only guesses, so a clean merge overrules it."""
+        writes = []
+        for before, after in patches:
+            writes += [Write(LATER, before), Write(min(self._chosen.writers), after)]
+        first = patches[0][0]
+        lines = file_versions.replayed(first, [*writes[1:], Write(LATER, now)]) or []
+        cut, _ = hunks.without(paths, lines, self._chosen.strip)
+        if reverted is None or reverted.content == cut.content:
+            return lines
+        earlier_texts = {line.text for line in lines if not line.added_by}
+        merged = []
+        for line in hunks.by_diff(reverted.content or b"", now.content or b"", self._chosen.writers):
+            is_later = not line_owners.is_changed(line) and line.text not in earlier_texts
+            merged.append(Line(line.text, frozenset({LATER})) if is_later else line)
+        return merged
+
+    def _refuse(self, file: CommittedFile, detail: str) -> None:
+        self._proposal.obstacles.append(self._chosen.built_on(file.now.path, frozenset({LATER}), detail=detail))
+
+
+def _earlier_mode(before: Blob, after: Blob, now: Blob) -> int:
+    return before.mode if now.mode == after.mode else now.mode
+
+
+def _earlier_path(file: CommittedFile) -> str:
+    """The file's name without the turns. '' if they renamed it, and somebody else then did so too."""
+    path = file.now.path
+    for before, after, _ in reversed(file.changes):
+        if before.path != after.path:
+            if path not in (before.path, after.path):
+                return ""
+            path = before.path
+    return path

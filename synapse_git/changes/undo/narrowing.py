@@ -1,0 +1,84 @@
+"""Narrow a proposed undo to the changes that were chosen, by line or one by one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from synapse_git.base import texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes.undo.file_offers import FileOffers
+from synapse_git.changes.undo.request import Left, LineRange, Offer, Request
+from synapse_git.changes.undo.steps import Proposal
+
+_LINKED = "it exchanges names with another file. Choose both files"
+_SHOWN_PLACES = 10
+
+
+def apply(files: Sequence[FileOffers], request: Request, proposal: Proposal) -> None:
+    """Take all that was not chosen out of ``proposal``. Raises: UsageError, for an outdated choice."""
+    chosen = {file.path: _in_ranges(file, request.lines) for file in files}
+    if request.changes:
+        chosen = _by_id(files, set(request.changes))
+        proposal.is_narrowed = bool(proposal.obstacles or proposal.left)
+        proposal.obstacles = [place for place in proposal.obstacles if chosen.get(place.path)]
+        proposal.left.clear()  # they were listed with the offers
+    else:
+        _check_ranges(files, request.lines, proposal)
+    parts = [file for file in files if not _is_all(file, chosen[file.path])]
+    for file in parts:
+        proposal.withdraw(file.path)
+    for file in files:
+        offers = chosen[file.path]
+        proposal.chosen += offers
+        if offers and file in parts:
+            step, proposal.cuts[file.path] = file.only(offers)
+            proposal.add(step)
+        elif offers and file.path not in proposal.steps:
+            proposal.obstacles.append(Left(file.path, "name_taken", detail=_LINKED))
+    proposal.is_narrowed |= bool(parts or request.lines)
+
+
+def _is_all(file: FileOffers, chosen: Sequence[Offer]) -> bool:
+    return file.whole in chosen or chosen == file.offers
+
+
+def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> dict[str, list[Offer]]:
+    chosen = {}
+    for file in files:
+        chosen[file.path] = [offer for offer in file.offers if offer.id in ids]
+    if sum(map(len, chosen.values())) < len(ids):
+        raise UsageError("a file has changed while you were choosing. Nothing was undone. Run the command again")
+    return chosen
+
+
+def _in_ranges(file: FileOffers, ranges: Sequence[LineRange]) -> list[Offer]:
+    """The changes that ``ranges`` choose. A file without a range was named as a whole."""
+    own = [lines for lines in ranges if lines.path == file.path]
+    if not own:
+        return file.offers
+    return [offer for offer in file.offers if any(lines.chooses(offer) for lines in own)]
+
+
+def _check_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange], proposal: Proposal) -> None:
+    """Add an obstacle for each range that chooses nothing, since it may be mistyped."""
+    offers_by_path = {file.path: file.offers for file in files}
+    for lines in ranges:
+        offers = offers_by_path.get(lines.path, [])
+        is_refused = any(place.path == lines.path for place in proposal.obstacles)
+        if is_refused or any(map(lines.chooses, offers)):
+            continue
+        reasons = [place for place in proposal.left if place.path == lines.path]
+        if offers or not reasons:
+            reasons.append(Left(lines.path, "no_change", line=lines.first, detail=_explain_miss(offers)))
+        proposal.obstacles += reasons
+    # What stays elsewhere in these files was not asked for.
+    paths = {lines.path for lines in ranges}
+    proposal.left = [place for place in proposal.left if place.path not in paths]
+
+
+def _explain_miss(offers: Sequence[Offer]) -> str:
+    if not offers:
+        return "none of those changes is in this file"
+    if places := [offer.lines for offer in offers if not offer.whole]:
+        return f"no change to undo is there. The changed lines are {texts.few(places, _SHOWN_PLACES)}"
+    return f"the file can only be undone as a whole ({offers[0].whole}). Name it without lines"
