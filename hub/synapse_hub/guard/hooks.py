@@ -92,10 +92,11 @@ class Hooks:
         state_env = {"XDG_STATE_HOME": os.path.dirname(state)}
         self._checkouts = checkouts = Checkouts(services.hub)
         sessions = Sessions(services, state_env)
+        line_claims = LineClaims(services, sessions)
         running = RunningRecords(state_env)
+        running.on_approval.append(line_claims.persons.note_approval)
         answers = GivenAnswers(sessions.env)
         self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes, answers.asked_about)
-        line_claims = LineClaims(services, sessions)
         publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims, self._follow_changes)
         self.histories = Histories(state, os.environ, publisher.publish)
         self.conflicts = ConflictWatch(

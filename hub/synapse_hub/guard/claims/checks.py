@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from enum import StrEnum
 from typing import Any, NamedTuple
 
@@ -100,6 +100,7 @@ class ClaimChecks:
         self, services: Services, loop: EventLoop, presence: Presence, lines: LineClaims, state_env: Mapping[str, str]
     ) -> None:
         self.lines = lines
+        self.persons = lines.persons
         self.machine = services.claims
         self._services = services
         self._loop = loop
@@ -124,7 +125,6 @@ class ClaimChecks:
             giving_way = ()
         self._presence.register(change.author.name, change.here, change.here.tree(), change.here.namespace())
         remarks: list[str] = []
-        outranks = change.author.has_agents and change.policy.own_agents == "allow"
         for question, paths in self._questions(change, giving_way):
             self._wait_for_news(question.namespace)
             try:
@@ -133,7 +133,7 @@ class ClaimChecks:
                     question,
                     principal=of_user(os.geteuid()),
                     overriding=change.overriding,
-                    outranks=agent_names.is_session if outranks else None,
+                    outranks=self._outranked(change, paths),
                 )
             except Rejected as rejected:
                 return ClaimsVerdict(self._problem(rejected), remarks)
@@ -154,13 +154,23 @@ class ClaimChecks:
             if judgement.verdict == "warn":
                 document = Spelling(change.here).problem(judgement.document())
                 remarks.append(f"{document['detail']}. {document.get('fix', '')}")
-            if not change.author.picks_writers:
+            if change.author.person and not change.author.picks_writers:
                 for owner, claimed in trial.verdict.outranked.items():
                     if holders.is_idle(self._state_env, owner):
                         continue
                     shown = [*map(repo_paths.show, Spelling(change.here).all(claimed))]
                     remarks.append(f"{owner} was still working on {texts.few(shown, 1)}")
         return ClaimsVerdict({}, remarks)
+
+    def _outranked(self, change: ProposedChange, paths: Sequence[str]) -> Callable[[str], bool] | None:
+        """Whose claims do not refuse the change. For those of the person, the caller gets a yes."""
+        author = change.author
+        if author.has_agents and change.policy.own_agents == "allow":
+            return agent_names.is_session
+        can_ask = not author.person and self.lines.sessions.has_hooks(author.name)
+        if can_ask and not change.overriding and self.persons.covered(change.here, paths):
+            return self.persons.is_person
+        return None
 
     def _questions(self, change: ProposedChange, giving_way: Collection[str]) -> Iterator[tuple[Question, list[str]]]:
         for question, paths in change.questions():
@@ -176,8 +186,24 @@ class ClaimChecks:
         """What keeps ``agent`` from changing these paths, as claims spell them.
 
         ``claims``: if nothing does, the free ones are claimed for it. ``tells_holder``: a refusal is logged as that of
-        an edit, and the holder hears of it.
+        an edit, and the holder hears of it. The person's claims do not count: the caller gets a yes for those.
         """
+        covered = self.persons.covered(here, paths)
+        if problem := self._judge_edit(agent, here, sorted(covered), self.persons.is_person, tells_holder=tells_holder):
+            return problem
+        rest = [path for path in paths if path not in covered]
+        return self._judge_edit(agent, here, rest, None, claims=claims, tells_holder=tells_holder)
+
+    def _judge_edit(
+        self,
+        agent: str,
+        here: Checkout,
+        paths: Sequence[str],
+        outranks: Callable[[str], bool] | None,
+        *,
+        claims: bool = False,
+        tells_holder: bool,
+    ) -> Problem:
         if not paths:
             return {}
         policy = guard_settings.read(here).policy
@@ -196,6 +222,7 @@ class ClaimChecks:
                 principal=of_user(os.geteuid()),
                 claims=claims,
                 is_quiet=not tells_holder,
+                outranks=outranks,
                 owner_down=policy.owner_down,
             )
         except Rejected as rejected:

@@ -18,6 +18,7 @@ from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.foreign_edits import claims_at
+from synapse_hub.guard.claims.persons_claims import PersonsClaims
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
 
@@ -30,6 +31,7 @@ class LineClaims:
     def __init__(self, services: Services, sessions: Sessions) -> None:
         self._services = services
         self.sessions = sessions
+        self.persons = PersonsClaims(services, sessions)
         self._locks: dict[str, threading.Lock] = {}
 
     @contextmanager
@@ -95,7 +97,9 @@ class LineClaims:
         return bool(claim.worktree) or (session is not None and session.places == (here.outer.root,))
 
     def _of_others(self, agent: str, here: Checkout, path: str) -> list[Claim]:
-        return [claim for claim in self.claims_on(here, path) if not agent_names.related(claim.owner, agent)]
+        """The claims that may deny ``agent``. The person's only ask."""
+        claims = [claim for claim in self.claims_on(here, path) if not self.persons.is_typed(claim)]
+        return [claim for claim in claims if not agent_names.related(claim.owner, agent)]
 
 
 def certain_agents(owners: Writers) -> list[str]:

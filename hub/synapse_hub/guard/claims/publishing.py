@@ -77,10 +77,12 @@ class Publisher:
         return True
 
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: Change) -> bool:
-        """Has an agent written beside the holder's lines, or only formatted what another one holds by its edits?"""
+        """Has an agent written with the person's yes or beside the holder's lines, or only formatted those?"""
         agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
         if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
             return False
+        if all(self._lines.persons.admits(agent, here, here.spell(change.path)) for agent in agents):
+            return True
         if all(self._lines.giving_way(agent, here, recorder, [change.path]) for agent in agents):
             return True
         return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _is_layout(recorder, change)

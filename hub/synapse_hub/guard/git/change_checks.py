@@ -116,6 +116,8 @@ class ChangeChecks:
         is_conflict = (problem and not unchecked) or any(owner.kind == "agent" for owner in owners.values())
         if staged.revert and not is_conflict:
             raise Objection(staged.revert)
+        if not is_conflict and not reason and self.has_tool_hooks(change.author):
+            self._ask_about_persons_claims(hook, change, approval)
         if not problem and not others:
             return remarks
         if reason:
@@ -131,6 +133,17 @@ class ChangeChecks:
             self._object(hook, change, approval, staged, {})
         self._log.unchecked(change, problem["reason"])
         return [unchecked, *remarks]
+
+    def _ask_about_persons_claims(self, hook: HookCall, change: ProposedChange, approval: Approval) -> None:
+        here = change.here
+        questions = self._guard.claims.persons.questions(change.author.name, here, in_tree(change.changed.paths, here))
+        try:
+            approval.require(questions)
+        except Objection as objection:
+            operation = git_operation.under_way(here.git_dir, hook.name, hook.pid)
+            if not operation.way_out:
+                raise
+            raise Objection(f"{objection}\nAbort the {operation.name} first:  {operation.way_out}") from None
 
     def _object(
         self, hook: HookCall, change: ProposedChange, approval: Approval, staged: Staged, problem: Problem

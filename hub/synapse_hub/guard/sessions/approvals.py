@@ -6,7 +6,7 @@ No hook reports the answer to a prompt. A call that was answered with one has a 
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Protocol
 
@@ -14,6 +14,9 @@ from synapse_git.agents import pending_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.guard.objection import Objection
+
+LASTING_YES = "If the user agrees, this session may edit and commit there for as long as that claim lasts."
+"""How a question about one of the person's claims ends."""
 
 log = logging.getLogger("synapse_hub")
 
@@ -32,6 +35,9 @@ class Approval(Protocol):
         Raises:
             Objection: there is no yes. The call now waits for ``synapse-git allow``, and the text says so.
         """
+
+    def require(self, questions: Sequence[str]) -> None:
+        """The call needs a yes to exactly these questions about claims. Call it before `ask`. Raises: as `ask`."""
 
 
 class ApprovalBeforeCall:
@@ -58,11 +64,23 @@ class ApprovalBeforeCall:
         return self._earlier is not None and self._earlier.allowed
 
     def ask(self, question: str, for_agent: str) -> None:
-        if not self.has_yes() and not self._call.prompts:
-            raise self._objection(question, for_agent)
         if question not in self.questions:
             self.questions.append(question)
         self._for_agent[question] = for_agent
+        self.refuse_unless_prompted()
+
+    def require(self, questions: Sequence[str]) -> None:
+        for question in questions:
+            if not any(question in known for known in self.questions):
+                self.questions.append(question)
+                if self._earlier:  # that yes was for something else
+                    self._earlier = self._earlier._replace(allowed=False)
+
+    def refuse_unless_prompted(self) -> None:
+        """If the agent cannot ask its questions, have the call wait for ``allow``. Raises: Objection."""
+        if self.questions and not self.has_yes() and not self._call.prompts:
+            for_agent = [self._for_agent.get(question, question) for question in self.questions]
+            raise self._objection("\n".join(self.questions), "\n".join(for_agent))
 
     @property
     def prompt(self) -> str:
@@ -110,7 +128,16 @@ class ApprovalWithinCall:
         self._agent = agent
 
     def has_yes(self) -> bool:
-        return bool(pending_calls.yes_reasons(self._env, self._agent))
+        # A yes to working under a claim is none to committing or dropping the person's work.
+        return any(not line.endswith(LASTING_YES) for line in self._approved_lines())
+
+    def require(self, questions: Sequence[str]) -> None:
+        if questions and not set(questions).issubset(self._approved_lines()):
+            question = "\n".join(questions)
+            raise Objection(f"{question}\n{pending_calls.refuse_running(self._env, self._agent, question)}")
+
+    def _approved_lines(self) -> list[str]:
+        return "\n".join(pending_calls.yes_reasons(self._env, self._agent)).splitlines()
 
     def ask(self, question: str, for_agent: str) -> None:
         if not self.has_yes():

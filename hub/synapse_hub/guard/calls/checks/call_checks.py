@@ -28,7 +28,7 @@ from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, at_stake
 from synapse_hub.guard.rules.enforcement import enforce
 from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss, Rewind
 from synapse_hub.guard.rules.scene import Guard, Scene
-from synapse_hub.guard.sessions.approvals import Approval
+from synapse_hub.guard.sessions.approvals import Approval, ApprovalBeforeCall
 from synapse_hub.guard.shell.effects import Discards, TakesStash, Unknown, Writes
 
 
@@ -54,7 +54,7 @@ class CallChecks:
         self._after_commit = after_commit
         self._commits = commits
 
-    def check(self, run: HookRun, intent: Intent, approval: Approval, synced_at: float) -> Reach:
+    def check(self, run: HookRun, intent: Intent, approval: ApprovalBeforeCall, synced_at: float) -> Reach:
         """``synced_at``: when the call's sync point began, 0 if it has failed.
 
         Raises:
@@ -81,6 +81,7 @@ class CallChecks:
             if hides_directory and any(step.directory == event.directory for _, step in git_steps):
                 raise Objection(f"{objection}\n{advice.OTHER_DIRECTORY}", is_logged=objection.is_logged) from None
             raise
+        approval.refuse_unless_prompted()
         staging_notes.note_staged(scene, git_steps)
         places = dict.fromkeys(here for here, _ in (*git_steps, *scene.touched.values()))
         stashes = _applied_stashes(git_steps)
@@ -123,7 +124,11 @@ class CallChecks:
             losses = [finding for finding in findings if isinstance(finding.fact, Loss)]
             verdict = Deny(holders.with_code(text) if isinstance(decide(losses), Deny) else text)
         else:
-            staging_notes.note_names(scene, git_steps, may_not_run=isinstance(verdict, Ask) or scene.git_refuses)
+            if questions := _about_persons_claims(scene, intent):
+                approval.require(questions)
+                self.answers.note_question(scene.agent, time.time(), ())
+            is_asked = isinstance(verdict, Ask) or bool(questions)
+            staging_notes.note_names(scene, git_steps, may_not_run=is_asked or scene.git_refuses)
             self._commits.check(scene, git_steps, approval, hookless=hookless)
         if isinstance(verdict, Ask):
             self.answers.note_question(scene.agent, time.time(), _paths_at_stake(findings))
@@ -161,6 +166,14 @@ class CallChecks:
             return self._guard.claims.lines.giving_way(agent, here, work.checkout(here).recorder, files)
         except CheckoutError:  # without a history, nobody knows which lines those are
             return set()
+
+
+def _about_persons_claims(scene: Scene, intent: Intent) -> list[str]:
+    """The questions for those of the person's claims that the call meets, and to which the session has no yes."""
+    questions = []
+    for here, paths in (*scene.checkouts.locate(intent.edits), *scene.touched.values()):
+        questions += scene.claims.persons.questions(scene.agent, here, paths)
+    return questions
 
 
 def _paths_at_stake(findings: Sequence[Finding]) -> set[str]:

@@ -13,6 +13,7 @@ from contextlib import suppress
 
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.calls.records.staging_notes import GitSteps
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.git import refusal_text
@@ -134,6 +135,8 @@ def _is_worth_it(scene: Scene, here: Checkout, steps: Sequence[Step]) -> bool:
         return False
     if any(_is_unforeseeable(scene, here, effect) for step in before for effect in step.effects):
         return False
+    if scene.claims.persons.questions(scene.agent, here, in_tree([*scene.unfinished(here)], here)):
+        return True
     if scene.files_of(here, "person", "inherited") or any(
         one.how == "git" for state in scene.unfinished(here).values() for one in state.ownership.owners
     ):

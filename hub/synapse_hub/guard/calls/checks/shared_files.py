@@ -80,7 +80,9 @@ class SharedFiles:
             for here in checkouts if paths else ():
                 rules, tree = sharing.read(here), self._work.checkout(here).recorder.tree
                 for path in self._work.files(here, paths):
-                    if (share := rules.of(here, path)) is not Shared.NOTHING:
+                    share = rules.of(here, path)
+                    # Under the person's claim, no claim of an agent keeps the others out.
+                    if share is not Shared.NOTHING or self._claims.persons.covered(here, [here.spell(path)]):
                         files.append(SharedFile(here, path, tree.full(path), share))
         except CheckoutError:
             return []

@@ -25,6 +25,8 @@ class RunningRecords:
     """
 
     def __init__(self, env: Mapping[str, str]) -> None:
+        # Each is called with a call that has run with a yes.
+        self.on_approval: list[Callable[[RunningCall], None]] = []
         self._env = env
         self._lock = threading.Lock()
         # Calls that had a yes, each with the Unix time until which a recorded change may be theirs.
@@ -50,6 +52,8 @@ class RunningRecords:
         if call is None:
             return None
         if call.reasons:
+            for listener in self.on_approval:
+                listener(call)
             with self._lock:
                 self._approved.append((call, time.time() + _LATE_S))
             waiting = pending_calls.find(self._env, pending_calls.of_call(call))

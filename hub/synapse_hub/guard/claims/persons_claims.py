@@ -1,0 +1,115 @@
+"""Claims in the person's own name, ``user@host``. After a yes, an agent with hooks works under such a claim.
+
+It takes no claim of its own there, so each path still has one holder. Spec: INV-ME-2
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Sequence
+
+from synapse_git.agents import agent_names, pending_calls
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import COMMAND, LANDING
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts.changed_paths import Paths
+from synapse_hub.core.claim import Claim, TaskKey, comparable, tree_key
+from synapse_hub.core.events import ClaimReleased, Event, LeaseExpired
+from synapse_hub.guard.sessions.approvals import LASTING_YES
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.service.services import Services
+
+
+class PersonsClaims:
+    """Paths are spelled as in claims. A yes is stored with what the session has heard, so it outlasts the hub."""
+
+    def __init__(self, services: Services, sessions: Sessions) -> None:
+        self._claims = services.claims
+        self._sessions = sessions
+        self._person = agent_names.person(sessions.env)
+        self._hub = services.hub
+        self._hub.subscribe(self._on_events)
+        self._claims.subscribe(self._on_team_claim_end)
+
+    def is_person(self, name: str) -> bool:
+        return name == self._person
+
+    def is_typed(self, claim: Claim) -> bool:
+        """Is it the person's, and not that of a running `land` or `with`?"""
+        return self.is_person(claim.owner) and not claim.revoked and not claim.task_id.startswith((LANDING, COMMAND))
+
+    def covered(self, here: Checkout, paths: Collection[str]) -> set[str]:
+        """Those of ``paths`` that the person holds. Empty if one of their claims there admits nobody."""
+        covered = set()
+        for claim, held in self._on(here, paths):
+            if not self.is_typed(claim):
+                return set()
+            covered.update(held)
+        return covered
+
+    def questions(self, agent: str, here: Checkout, paths: Collection[str]) -> list[str]:
+        """What the person must say yes to before ``agent`` changes ``paths``: one line for each claim."""
+        questions = []
+        for claim, _ in self._on(here, paths):
+            has_yes = self._sessions.notices.has_told(top(agent), self._key(agent, claim))
+            if self.is_typed(claim) and not has_yes and not self.is_person(agent):
+                questions.append(_question(claim))
+        return questions
+
+    def admits(self, agent: str, here: Checkout, path: str) -> bool:
+        """Does the person hold ``path``, and has ``agent`` a yes for that, perhaps with the call that runs now?"""
+        if not self.covered(here, [path]):
+            return False
+        approved = "\n".join(pending_calls.yes_reasons(self._sessions.env, agent))
+        return all(question in approved for question in self.questions(agent, here, [path]))
+
+    def note_approval(self, call: RunningCall) -> None:
+        """``call`` has run, so the person has said yes to its questions."""
+        approved = "\n".join(call.reasons)
+        for claim in self._claims.owned(self._person):
+            if _question(claim) in approved:
+                self._sessions.notices.remember(top(call.agent), [self._key(call.agent, claim)])
+
+    def _on(self, here: Checkout, paths: Collection[str]) -> list[tuple[Claim, list[str]]]:
+        """The person's claims that overlap ``paths``, each with those paths."""
+        found = []
+        for claim in self._claims.owned(self._person):
+            if claim.tree not in (tree_key("", here.tree()), tree_key(here.namespace(), "")):
+                continue
+            scope = Paths(claim.scope())
+            if held := [path for path in paths if scope.touch(*comparable(claim.worktree, [path]))]:
+                found.append((claim, held))
+        return found
+
+    def _key(self, agent: str, claim: Claim) -> str:
+        """The key of a yes. It survives a renewal, unless this hub would not hear of the claim's end."""
+        scope = sorted(claim.scope())
+        hears_of_end = claim.key in self._hub.state.claims or self._claims.origins(claim, scope[0])
+        epoch = 0 if hears_of_end else claim.epoch
+        identity = repr((self._sessions.id_of(agent), scope, epoch))
+        return _key_prefix(claim.key) + hashlib.sha256(identity.encode()).hexdigest()[:16]
+
+    def _on_events(self, events: Sequence[Event]) -> None:
+        for event in events:
+            if isinstance(event, ClaimReleased | LeaseExpired) and self.is_person(event.owner):
+                self._forget_answers(event.key)
+
+    def _on_team_claim_end(self, ended: Claim) -> None:
+        if self.is_person(ended.owner):
+            self._forget_answers(ended.key)
+
+    def _forget_answers(self, task: TaskKey) -> None:
+        notices = self._sessions.notices
+        for session in self._sessions.known():
+            notices.forget_key(session.name, *notices.told_keys(session.name, _key_prefix(task)))
+
+
+def _key_prefix(task: TaskKey) -> str:
+    return f"admitted {task} "
+
+
+def _question(claim: Claim) -> str:
+    paths = [repo_paths.show(repo_paths.from_wire(path)) for path in claim.paths]
+    held = texts.few(paths) or "all files"
+    return f"The user has claimed {held} (task {texts.said(claim.task_id)}). {LASTING_YES}"

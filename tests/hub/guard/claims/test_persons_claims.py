@@ -1,0 +1,66 @@
+"""A claim in the person's own name asks their agents, who then work under it."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+
+
+def claim(box, *options):
+    box.done("synapse-git", "claim", "src", "-t", "rewrite", *options)
+
+
+@pytest.mark.parametrize("is_member", [False, True])
+def test_one_yes_covers_the_sessions_edits_and_commits_under_that_claim(box, claude):
+    agent = claude("one")
+    claim(box)
+    assert "has claimed src (task rewrite)" in agent.append("src/a.py", check=False).question
+    assert agent.append("src/a.py", yes=True).question
+    box.stop_hub()
+    box.done("synapse-git", "renew", "-t", "rewrite")
+    agent.run("echo more >>src/b.py")
+    assert [held["task_id"] for held in box.synapse("status", "--json").json()["claims"]] == ["rewrite"]
+    agent.run("git commit -qam rewrite")
+    assert "foreign" not in box.done("synapse-git", "log", "--json")
+    box.done("synapse-git", "release", "-t", "rewrite")
+    claim(box)
+    assert agent.append("src/a.py", check=False).question
+
+
+def test_each_session_is_asked_and_keeps_off_the_others_lines(box, claude):
+    first, second = claude("one"), claude("two")
+    claim(box)
+    first.edit("src/a.py", "a = 1\n", "a = 1\nfirst = 1\n", yes=True)
+    assert second.edit("src/a.py", "a = 1\n", "second = 1\na = 1\n", yes=True).question
+    assert "SCOPE_CONFLICT" in second.edit("src/a.py", "first = 1\n", "", check=False).refusal
+    assert "SCOPE_CONFLICT" in second.run("git commit -qam both", check=False).text
+
+
+def test_a_chosen_name_still_denies(box, claude):
+    claim(box, "--agent", "ana")
+    assert "SCOPE_CONFLICT" in claude("one").append("src/a.py", check=False).refusal
+
+
+def test_a_commit_asks_too_and_that_yes_does_not_let_the_persons_edits_in(box, claude):
+    agent = claude("one")
+    claim(box)
+    agent.run_script("echo unseen >>src/a.py")
+    assert "has claimed" in agent.run("git commit -qam all", check=False).question
+    box.write("docs/guide.md")
+    script = box.write("commit.sh", "git commit -qam all", cwd=box.home)
+    assert "has claimed" in agent.run(f"sh {script}", check=False).result.text
+    assert "edits in docs/guide.md" in agent.run(f"sh {script}", yes=True, check=False).result.text
+    agent.run("synapse-git commit -m own")
+
+
+def test_an_agent_that_cannot_ask_waits_for_allow_which_shows_all_that_is_at_stake(box, repo):
+    box.done("synapse-git", "agents", "install", "codex")
+    agent = SimulatedAgent(box, repo, program="codex", route=InstalledHooks)
+    claim(box)
+    box.write("src/a.py")
+    assert "synapse-git allow" in agent.dry_run("git restore src/a.py").refusal
+    shown = box.done("synapse-git", "allow")
+    assert "has claimed" in shown
+    assert "would discard" in shown
+    assert not agent.dry_run("git restore src/a.py").refusal
+    assert not agent.begin_edit(repo / "src/b.py").refusal
