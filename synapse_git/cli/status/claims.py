@@ -8,12 +8,18 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING, NAMES_TREE
-from synapse_git.cli.common import columns, output
+from synapse_git.base.errors import CheckoutError
+from synapse_git.cli.common import columns, other_hosts, output
+from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim
+from synapse_git.client import claiming
 from synapse_git.history import sharing
+from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.status import StatusRow
+
+_MAX_UNPUSHED = 100
 
 
 class Claims(NamedTuple):
@@ -75,6 +81,34 @@ class Claims(NamedTuple):
                 if any(agent_names.related(name, claim["owner"]) for name in writers):
                     return True
         return False
+
+
+def of_colleagues(context: Context, here: Checkout) -> list[Claim]:
+    """The claims that other machines have reported on files that are changed in ``here``."""
+    reported = []
+    for machine in other_hosts.other_machines(context):
+        for claim in machine["claims"]:
+            if (claim["namespace"], claim["worktree"]) == (here.namespace(), ""):
+                reported.append(claim)
+    if not reported:
+        return []
+    try:
+        changed = _changed_paths(here.outer.root)
+    except CheckoutError:
+        return reported
+    return [claim for claim in reported if changed.intersection(map(claiming.folded, claiming.paths_of(claim)))]
+
+
+def _changed_paths(root: str) -> set[str]:
+    """The files with uncommitted or unpushed changes and their directories, as a team's claims compare them."""
+    status = git.output(root, "status", "--porcelain", "-z", "--untracked-files=all", "--no-renames")
+    uncommitted = [line[3:] for line in status.split("\0")]
+    listing = ("log", "--format=", "--name-only", "-z", "--no-renames", "--no-show-signature", "--ignore-missing")
+    unpushed = git.output(root, *listing, f"--max-count={_MAX_UNPUSHED}", "HEAD", "--not", "--remotes", "--")
+    changed = set[str]()
+    for path in filter(None, [*uncommitted, *unpushed.split("\0")]):
+        changed.update(repo_paths.upwards(claiming.folded(path)))
+    return changed
 
 
 def _hold_only_lines(here: Checkout, claims: Sequence[Claim]) -> bool:

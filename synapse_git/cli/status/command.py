@@ -28,7 +28,7 @@ from synapse_git.cli.status import needs as status_needs
 from synapse_git.cli.status import warnings as status_warnings
 from synapse_git.cli.status import worktrees as status_worktrees
 from synapse_git.cli.status.agents import Writers
-from synapse_git.cli.status.claims import Claims
+from synapse_git.cli.status.claims import Claims, of_colleagues
 from synapse_git.cli.status.warnings import Warnings
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.cli.worktrees import table as worktree_table
@@ -161,6 +161,8 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
             document |= {"hosts": hosts, "machines": machines}
         output.structure(msgspec.to_builtins(document))
     else:
+        if here and not all_hosts and here.owned_elsewhere():
+            claims += of_colleagues(context, here)
         overview = Overview(
             items, claims, shown, worktree_rows.by_urgency(rows), hosts, machines, tree, namespace, reply.now
         )
