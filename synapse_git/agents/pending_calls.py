@@ -66,7 +66,7 @@ class PendingCall(NamedTuple):
 
 def waiting(env: Mapping[str, str]) -> list[PendingCall]:
     """The calls that were refused within the last ten minutes and have no yes, oldest first."""
-    return [one for one in _stored(env) if not one.allowed]
+    return [one for one in stored(env) if not one.allowed]
 
 
 def awaited(env: Mapping[str, str]) -> list[PendingCall]:
@@ -74,7 +74,7 @@ def awaited(env: Mapping[str, str]) -> list[PendingCall]:
     return [one for one in waiting(env) if not one.moved_on]
 
 
-def _stored(env: Mapping[str, str]) -> list[PendingCall]:
+def stored(env: Mapping[str, str]) -> list[PendingCall]:
     """All calls that have not expired, with or without a yes; oldest first."""
     return sorted(filter(None, map(_read, versioned_files.in_folder(_folder(env)))), key=lambda one: one.at)
 
@@ -95,7 +95,7 @@ def end_prompted(env: Mapping[str, str], session: str) -> None:
 
 def end_session(env: Mapping[str, str], session: str) -> None:
     """The questions of ``session`` and its subagents end with it, and so does a yes that was not used."""
-    for call in _stored(env):
+    for call in stored(env):
         if _is_of(call, session):
             remove(env, call)
 

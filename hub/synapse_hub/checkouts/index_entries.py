@@ -36,6 +36,8 @@ def read(root: str, paths: Collection[str], env: Mapping[str, str]) -> dict[str,
 
 def of_changed_files(root: str, paths: Collection[str]) -> dict[str, FileEntries]:
     """The entries of those ``paths`` that differ from HEAD in the index or on the disk."""
+    if not paths:
+        return {}
     options = ("--porcelain=v2", "-z", "--untracked-files=all", "--no-renames", "--ignore-submodules=dirty")
     printed = uncommitted.ask(root, ["status", *options, "--", *uncommitted.specs(paths)])
     found = {}

@@ -65,6 +65,7 @@ from synapse_hub.guard.transport.receipts import Receipt
 from synapse_hub.guard.work import adoption
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import Checkouts
+from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.conflict_watch import ConflictWatch
 from synapse_hub.service.removed_worktrees import RemovedWorktrees
@@ -119,8 +120,10 @@ class Hooks:
         self._after_adoption = AfterAdoption(sessions, work, claims, claim_ends, presence)
         self._guard = guard = Guard(services, checkouts, sessions, work, authorship, presence, claims)
 
+        sweeps = RefusedSweeps(work, sessions)
+        running.on_approval.append(sweeps.note_approval)
         change_checks, shared_files, briefing = (
-            ChangeChecks(guard, guard_log),
+            ChangeChecks(guard, guard_log, sweeps),
             SharedFiles(guard, passing),
             Briefing(guard),
         )
@@ -130,7 +133,7 @@ class Hooks:
             CommitHooks(),
             shared_files,
             LineNotices(guard),
-            CallChecks(guard, after_commit, ForeseenCommits(change_checks, after_commit), answers),
+            CallChecks(guard, after_commit, ForeseenCommits(change_checks, after_commit), answers, sweeps),
             EditClaims(claims, claim_ends, presence, work, shared_files),
             claim_ends,
             MovedBranches(guard),
@@ -139,8 +142,8 @@ class Hooks:
             running,
             guard_log,
         )
-        calls = OpenCalls(stages)
-        session_ends = SessionEnds(services, event_loop, sessions, running.forget)
+        calls = OpenCalls(stages, sweeps)
+        session_ends = SessionEnds(services, event_loop, sessions, calls.end_session)
         self._sessions = SessionEvents(sessions, session_ends, self.histories, calls, claim_ends)
         news = News(guard, briefing, conflict_notices, self._reports, publisher)
         self._agent_hooks = AgentHooks(guard, after_commit, self._sessions, calls, news, guard_log)

@@ -17,6 +17,7 @@ from synapse_hub.guard.calls.records.history_record import stored_calls
 from synapse_hub.guard.calls.tool_call import CallStages, ToolCall
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.sessions.registry import top
+from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 from synapse_hub.watch import other_processes
 
 _MAX_CALLS = 1000
@@ -31,7 +32,8 @@ _Key = tuple[str, str]
 class OpenCalls:
     """Safe for several threads. Methods raise what those of `ToolCall` raise."""
 
-    def __init__(self, stages: CallStages) -> None:
+    def __init__(self, stages: CallStages, sweeps: RefusedSweeps) -> None:
+        self.sweeps = sweeps
         self._stages = stages
         self._lock = threading.Condition()
         self._calls: dict[_Key, ToolCall] = {}
@@ -70,7 +72,9 @@ class OpenCalls:
         with self._closing(key) as call:
             if run.event.background:
                 self._look_for_processes([call])
+            self.sweeps.end_call(*key, has_run=True)
             call.end(run)
+        self.sweeps.restore_if_given_up(run.agent, run.home)
 
     def end_batch(self, agent: str) -> None:
         """All tools of the batch have ended or were declined, and the user's own hooks have run."""
@@ -118,6 +122,11 @@ class OpenCalls:
     def forget_jobs(self, agent: str) -> None:
         """No background job or subagent of ``agent`` runs any more."""
         self._stages.running.forget(agent)
+
+    def end_session(self, agent: str) -> None:
+        """``agent`` has ended, and so have its jobs and its questions."""
+        self.forget_jobs(agent)
+        self.sweeps.restore_if_given_up(agent, None)
 
     def mark_running(self, agent: str, pid: int) -> None:
         """A Git hook of ``agent`` asks from ``pid``, so that command runs, and does not wait for permission."""
@@ -171,6 +180,7 @@ class OpenCalls:
             self._drop(call)
 
     def _drop(self, call: ToolCall) -> None:
+        self.sweeps.end_call(call.agent, call.id, has_run=False)
         with self._lock:
             if self._calls.get((call.agent, call.id)) is call:
                 del self._calls[call.agent, call.id]

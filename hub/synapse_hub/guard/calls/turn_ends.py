@@ -139,6 +139,7 @@ class TurnEnds:
         if late_hook_s := DIALECTS[run.event.harness].late_hook_s:
             self._calls.await_commands(run.agent, late_hook_s)
         self._calls.abandon(run.agent)
+        self._calls.sweeps.restore_if_given_up(run.agent, run.home)
         if run.event.left_running is not None:
             self._background[top(run.agent)] = run.event.left_running
             trim(self._background, _MAX_AGENTS)

@@ -29,6 +29,7 @@ from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.shell.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
+from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 
 # Maximum Git processes for which the overridden paths are remembered, so that each override is logged once.
 _MAX_OVERRIDDEN = 256
@@ -58,7 +59,8 @@ _NO_COMMIT = Staged()
 class ChangeChecks:
     """Checks return remarks for the author. They raise `Objection` to refuse, and `SynapseError` if they fail."""
 
-    def __init__(self, guard: Guard, guard_log: GuardLog) -> None:
+    def __init__(self, guard: Guard, guard_log: GuardLog, sweeps: RefusedSweeps) -> None:
+        self._sweeps = sweeps
         self.resets = ResetReverts()
         self._guard = guard
         self._log = guard_log
@@ -162,10 +164,16 @@ class ChangeChecks:
             text = refusal_text.text(problem, refused)
             if not change.author.person:
                 text = holders.with_states(text, self._guard.sessions)
+            question = ""
+            if may_ask and isinstance(verdict, Ask):
+                question = refusal_text.question(verdict.question, refused)
+            # In a merge or a rebase, the index also has what that has brought.
+            if others and not operation.way_out:
+                self._sweeps.note_refusal(change.author.name, change.here, others, question)
             if problem:
                 raise Objection(text, is_logged=True)
-            if may_ask and isinstance(verdict, Ask):
-                approval.ask(refusal_text.question(verdict.question, refused), text)
+            if question:
+                approval.ask(question, text)
             else:
                 raise Objection(holders.with_code(text))
 

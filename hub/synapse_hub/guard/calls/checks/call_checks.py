@@ -15,7 +15,7 @@ from synapse_hub.guard.calls.checks import given_answers, whole_writes
 from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.checks.given_answers import Edits, GivenAnswers
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.call_intent import Intent, call_id
 from synapse_hub.guard.calls.records import staging_notes
 from synapse_hub.guard.calls.records.staging_notes import GitSteps
 from synapse_hub.guard.claims import holders
@@ -30,6 +30,7 @@ from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Los
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.approvals import Approval, ApprovalBeforeCall
 from synapse_hub.guard.shell.effects import Discards, TakesStash, Unknown, Writes
+from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 
 
 class Reach(NamedTuple):
@@ -47,12 +48,18 @@ class Reach(NamedTuple):
 
 class CallChecks:
     def __init__(
-        self, guard: Guard, after_commit: AfterCommit, commits: ForeseenCommits, answers: GivenAnswers
+        self,
+        guard: Guard,
+        after_commit: AfterCommit,
+        commits: ForeseenCommits,
+        answers: GivenAnswers,
+        sweeps: RefusedSweeps,
     ) -> None:
         self.answers = answers
         self._guard = guard
         self._after_commit = after_commit
         self._commits = commits
+        self._sweeps = sweeps
 
     def check(self, run: HookRun, intent: Intent, approval: ApprovalBeforeCall, synced_at: float) -> Reach:
         """``synced_at``: when the call's sync point began, 0 if it has failed.
@@ -66,6 +73,8 @@ class CallChecks:
         findings = self._edit_findings(scene, intent, event.arguments if synced_at else None)
         git_steps = []
         scene.steps = list(resolve.settled(intent.steps))
+        for here, named in staging_notes.named_files(scene).items():
+            self._sweeps.before_staging(run.agent, here, event.command, named)
         for step in scene.steps:
             is_known = any(not isinstance(effect, Unknown) for effect in step.effects)
             if is_known and step.is_git and step.directory and (here := scene.checkout(step.directory)):
@@ -82,7 +91,8 @@ class CallChecks:
                 raise Objection(f"{objection}\n{advice.OTHER_DIRECTORY}", is_logged=objection.is_logged) from None
             raise
         approval.refuse_unless_prompted()
-        staging_notes.note_staged(scene, git_steps)
+        for here, paths in staging_notes.note_staged(scene, git_steps):
+            self._sweeps.expect(run.agent, call_id(event), here, paths)
         places = dict.fromkeys(here for here, _ in (*git_steps, *scene.touched.values()))
         stashes = _applied_stashes(git_steps)
         return Reach([*places], _unstashed(stashes), [entry for _, entry in stashes], kept_edits)

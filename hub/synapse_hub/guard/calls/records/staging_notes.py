@@ -47,8 +47,19 @@ def _left_in_new_directories(scene: Scene, here: Checkout, directory: str, effec
         yield from (path for path in left_over if repo_paths.covers(folder, path))
 
 
-def note_staged(scene: Scene, steps: GitSteps) -> None:
-    """Which of the person's files the agent is about to stage."""
+def named_files(scene: Scene) -> dict[Checkout, list[str]]:
+    """The checkouts in which the steps stage anything, each with the files that they call by name."""
+    named: dict[Checkout, list[str]] = {}
+    for step in scene.steps:
+        for effect in step.effects:
+            if isinstance(effect, Stages) and step.directory and (here := scene.checkout(step.directory)):
+                named.setdefault(here, []).extend(os.path.relpath(path, here.root) for path in effect.named)
+    return named
+
+
+def note_staged(scene: Scene, steps: GitSteps) -> list[tuple[Checkout, list[str]]]:
+    """Note and return which of the person's files the agent is about to stage."""
+    staged = []
     commits = any(isinstance(effect, Commits) for effect in steps[-1][1].effects) if steps else False
     for here, step in steps:
         for effect in step.effects:
@@ -56,5 +67,7 @@ def note_staged(scene: Scene, steps: GitSteps) -> None:
                 persons = pathspecs.matching(here, step.directory, effect.pathspecs, scene.files_of(here, "person"))
                 states = {path: scene.unfinished(here)[path] for path in persons}
                 scene.work.staging.note(here, states, commits=commits)
+                staged.append((here, [*persons]))
             elif effect == Unstages(EVERYTHING):
                 scene.work.staging.forget(here)
+    return staged

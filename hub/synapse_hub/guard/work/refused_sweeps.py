@@ -1,0 +1,171 @@
+"""Unstage the person's files that an agent has staged for a refused commit, once it goes on without that commit."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+
+import msgspec
+
+from synapse_git.agents import pending_calls
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import index_entries
+from synapse_hub.checkouts.index_entries import UNMERGED, FileEntries
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.work.work_owners import WorkOwners
+
+# A change of the record's form needs another kind.
+_KIND = "swept-entries-1"
+
+log = logging.getLogger("synapse_hub")
+
+
+class _SweptFile(msgspec.Struct):
+    """``before``: its index entry before an agent staged it."""
+
+    before: str
+    after: FileEntries
+
+
+class _Refusal(msgspec.Struct):
+    """``paths`` have stopped a commit of ``agent``. ``question``: what the person is asked, '' for a plain denial."""
+
+    agent: str
+    question: str
+    paths: list[bytes]
+
+
+class _Sweep(msgspec.Struct):
+    files: dict[bytes, _SweptFile] = {}
+    refusal: _Refusal | None = None
+
+
+_DECODER = msgspec.msgpack.Decoder(_Sweep)
+
+
+class RefusedSweeps:
+    """The edit history has one record for each checkout. Thread-safe. Paths are as Git calls them."""
+
+    def __init__(self, work: WorkOwners, sessions: Sessions) -> None:
+        self._work = work
+        self._sessions = sessions
+        self._locks = defaultdict[str, threading.Lock](threading.Lock)
+        # By agent and call: the entries that it is about to replace.
+        self._expected: dict[tuple[str, str], dict[Checkout, dict[str, FileEntries]]] = {}
+        # By session: where its last commit was refused, which need not be where it works.
+        self._refused_in: dict[str, Checkout] = {}
+
+    def expect(self, agent: str, call_id: str, here: Checkout, paths: Collection[str]) -> None:
+        """The call will stage these files of the person's, if it runs. Raises: CheckoutError."""
+        if paths:
+            by_checkout = self._expected.setdefault((agent, call_id), {})
+            by_checkout.setdefault(here, {}).update(index_entries.of_changed_files(here.root, paths))
+
+    def end_call(self, agent: str, call_id: str, *, has_run: bool) -> None:
+        """Record which of the expected entries the call has replaced."""
+        expected = self._expected.pop((agent, call_id), {})
+        if not has_run:
+            return
+        for here, before in expected.items():
+            with _failure_logged(here), self._changing(here) as sweep:
+                sweep.files = _swept_files(here, sweep.files, before)
+
+    def note_refusal(self, agent: str, here: Checkout, paths: Collection[str], question: str) -> None:
+        """``paths`` stop a commit of ``agent``, unless the person says yes to ``question``."""
+        self._refused_in[top(agent)] = here
+        with _failure_logged(here), self._changing(here) as sweep:
+            sweep.refusal = _Refusal(agent, question, [*map(repo_paths.to_bytes, paths)])
+
+    def note_approval(self, call: RunningCall) -> None:
+        """After a yes the files stay staged, also if the commit has failed."""
+        if here := self._refused_in.get(top(call.agent)):
+            with _failure_logged(here), self._changing(here) as sweep:
+                if sweep.refusal and _is_among(sweep.refusal, "\n".join(call.reasons)):
+                    sweep.refusal = None
+
+    def before_staging(self, agent: str, here: Checkout, command: str, named: Collection[str]) -> None:
+        """``command`` chooses files anew, so ``agent`` has given up its refused commit. ``named`` files stay staged."""
+        with _failure_logged(here), self._changing(here) as sweep:
+            refusal = sweep.refusal
+            if not refusal or refusal.agent != agent:
+                return
+            if not any(call.allowed or call.command == command for call in self._pending(refusal)):
+                self._restore(here, sweep, refusal, named)
+
+    def restore_if_given_up(self, agent: str, home: Checkout | None) -> None:
+        """A call or a turn of ``agent`` has ended. Restore the index, unless the question is still open."""
+        for here in filter(None, {home, self._refused_in.get(top(agent))}):
+            with _failure_logged(here), self._changing(here) as sweep:
+                refusal = sweep.refusal
+                if not refusal or (top(refusal.agent) != top(agent) and self._sessions.is_live(refusal.agent)):
+                    continue
+                if not any(call.allowed or not call.moved_on for call in self._pending(refusal)):
+                    self._restore(here, sweep, refusal)
+
+    def _pending(self, refusal: _Refusal) -> list[pending_calls.PendingCall]:
+        calls = pending_calls.stored(self._sessions.env)
+        return [call for call in calls if call.agent == refusal.agent and _is_among(refusal, call.reason)]
+
+    def _restore(self, here: Checkout, sweep: _Sweep, refusal: _Refusal, kept: Collection[str] = ()) -> None:
+        entries = {}
+        swept = {*map(repo_paths.from_bytes, sweep.files.keys() & refusal.paths)}.difference(kept)
+        for path, now in index_entries.of_changed_files(here.root, swept).items():
+            file = sweep.files[repo_paths.to_bytes(path)]
+            if now == file.after:
+                entries[path] = file.before
+        index_entries.restore(here.root, entries)
+        for path in swept:
+            del sweep.files[repo_paths.to_bytes(path)]
+        sweep.refusal = None
+        self._refused_in.pop(top(refusal.agent), None)
+        if entries:
+            files = texts.few([*map(repo_paths.show, sorted(entries))])
+            notice = f"synapse-git: The user's edits that you staged for the refused commit were unstaged: {files}"
+            self._sessions.notices.add(self._sessions.listener(refusal.agent), notice)
+
+    @contextmanager
+    def _changing(self, here: Checkout) -> Iterator[_Sweep]:
+        """Yield the checkout's record, and store it if the block has changed it. Raises: CheckoutError."""
+        with self._locks[here.root]:
+            recorder = self._work.checkout(here).recorder
+            stored = recorder.store.fact(_KIND, str(recorder.id)) or msgspec.msgpack.encode(_Sweep())
+            sweep = recorder.store.decode(_DECODER.decode, stored)
+            yield sweep
+            if (changed := msgspec.msgpack.encode(sweep)) != stored:
+                recorder.store.put_fact(_KIND, str(recorder.id), changed)
+
+
+def _swept_files(
+    here: Checkout, known: dict[bytes, _SweptFile], before: dict[str, FileEntries]
+) -> dict[bytes, _SweptFile]:
+    """Add the entries that differ from ``before`` to the ``known`` ones, and drop those that are out of date."""
+    files = {}
+    paths = {*before, *map(repo_paths.from_bytes, known)}
+    for path, after in index_entries.of_changed_files(here.root, paths).items():
+        key, old = repo_paths.to_bytes(path), before.get(path, after)
+        if old.head != after.head or old.index == UNMERGED:
+            continue
+        if key in known and known[key].after == old:
+            files[key] = _SweptFile(known[key].before, after)
+        elif old != after:
+            files[key] = _SweptFile(old.index, after)
+    return files
+
+
+def _is_among(refusal: _Refusal, questions: str) -> bool:
+    return bool(refusal.question) and refusal.question in questions
+
+
+@contextmanager
+def _failure_logged(here: Checkout) -> Iterator[None]:
+    """A locked index or a broken history must not fail the hook. The next call retries."""
+    try:
+        yield
+    except CheckoutError as error:
+        log.warning("what an agent has staged in %s cannot be tracked or unstaged: %s", here.root, error)
