@@ -2,8 +2,10 @@
 
 import pytest
 
+from tests.hub.team.hosts import pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.waiting import until
 
 
 def claim(box, *options):
@@ -64,3 +66,19 @@ def test_an_agent_that_cannot_ask_waits_for_allow_which_shows_all_that_is_at_sta
     assert "would discard" in shown
     assert not agent.dry_run("git restore src/a.py").refusal
     assert not agent.begin_edit(repo / "src/b.py").refusal
+
+
+def test_in_a_locking_team_a_members_claim_keeps_colleagues_out_and_status_shows_theirs(box, tmp_path):
+    with pair(box, tmp_path / "team") as (owner, member):
+        claim(member)
+        agent = SimulatedAgent(member)
+        assert agent.append("src/a.py", yes=True).question
+        agent.run("git commit -qam rewrite")
+        agent.end_session()
+        assert "SCOPE_CONFLICT" in SimulatedAgent(owner).append("src/a.py", check=False).refusal
+
+        owner.done("synapse-git", "claim", "docs", "-t", "manual")
+        until(lambda: "manual" in member.done("synapse-git", "status", "--all-hosts"))
+        assert "manual" not in member.done("synapse-git", "status")
+        member.write("docs/guide.md")
+        assert "manual" in member.done("synapse-git", "status")
