@@ -5,13 +5,15 @@
 #   prompt AGENT TEXT        begin a turn
 #   edit AGENT FILE OLD NEW  replace text within a line
 #   run AGENT COMMAND        run a shell command
+#   finish AGENT             end its session
 #
 # Like Claude Code, each calls the hook, acts unless the hook objects, and calls it again. They print the hook's answer.
+# No real session gets a name with a leading zero, such as claude-01.
 
 new_shop() {
     cd "$(mktemp -d)" && git init -q -b main shop && cd shop &&
         printf 'def login(): ...\n\ndef search(): ...\n' >shop.py && echo '# Shop' >README.md &&
-        git add . && git commit -qm 'A shop' &&
+        git add . && git commit -qm 'A shop' && git config synapse.guard.brief false &&
         synapse-git install >/dev/null && synapse-git agents install claude >/dev/null
 }
 
@@ -24,6 +26,8 @@ edit() {
 }
 
 run() { _tool "$1" Bash "\"command\": $(_json "$2")" sh -c "$2"; }
+
+finish() { _hook SessionEnd "$1" '"reason": "other"'; }
 
 _json() { printf '"%s"' "$(printf %s "$1" | sed 's/[\\"]/\\&/g')"; }
 

@@ -161,7 +161,7 @@ class Sessions:
         """``agent`` and its subagents are over. Returns the session as it was."""
         session = self._known.pop(agent, AgentSession(agent))
         self._whereabouts.pop(agent, None)
-        if session.id:
+        if session.id or _is_numbered(agent):
             self.put(session._replace(pid=OVER, start="", written=time.time(), beside=self._beside(session)))
         if agent == top(agent):
             for name in self.subagents_of(agent):
@@ -195,12 +195,22 @@ class Sessions:
         return self._known[agent]
 
     def put(self, session: AgentSession) -> None:
-        """Only those that have an id of their agent's are written down; others are named by whoever starts them."""
+        """Update a session. It is stored if it has an id; others are named by whoever starts them."""
         with self.turn:
             self._known[session.name] = session
             if session.id:
                 with suppress(OSError):
                     agent_names.keep_session(session, self.env)
+            elif _is_numbered(session.name):
+                # Reserve a chosen name such as claude-1, or the next session would get it too. Leave out the process:
+                # it may be the person's terminal, whose commands would then count as the agent's.
+                with suppress(OSError):
+                    agent_names.keep_session(session._replace(pid=min(session.pid, 0), start=""), self.env)
+
+
+def _is_numbered(name: str) -> bool:
+    """Does it have the form of the names that sessions get?"""
+    return agent_names.is_session(name) and name.partition("-")[2].isdigit()
 
 
 def top(agent: str) -> str:
