@@ -188,6 +188,7 @@ class AgentHooks:
             self._displaced.restore(home)
             self._after_commit.look(home)
         author = self._sessions.identify(event, hook, home)
+        self._after_commit.look_for_commits_of(author.name)
         attended, unattended = (hook.env.get(ATTENDED) == value for value in "10")
         return HookRun(author, event, home, checkouts, attended, dialect.hookless, dialect.leaves_commands, unattended)
 

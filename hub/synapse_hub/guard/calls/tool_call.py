@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from synapse_git.agents import pending_calls
+from synapse_git.agents import agent_tasks, pending_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
@@ -39,6 +39,7 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
+from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.work import sync_points
 
 # A call without an id that is announced again within this time runs twice. Later, it is another attempt.
@@ -324,8 +325,11 @@ class ToolCall:
             stages.moved_branches.after(run.author, tips)
 
     def _tell_of_own_resets(self) -> None:
+        task = agent_tasks.of(self._guard.sessions.env, top(self.agent))
+        if task is None:
+            return
         for history in self._guard.work.histories.running():
-            for text in own_resets.notices(history.store, self.agent, self.began, time.time()):
+            for text in own_resets.notices(history.store, self.agent, task.turn_start, self.began, time.time()):
                 self._guard.sessions.notices.add(self.agent, text)
 
     def _tell_of_stashed_edits(self, intent: Intent) -> None:

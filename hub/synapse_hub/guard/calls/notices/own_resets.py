@@ -8,7 +8,6 @@ from __future__ import annotations
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.recovery.losses import Loss
-from synapse_git.history.storage import turns
 from synapse_git.history.storage.store import Store, Stored
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.shell import programs
@@ -23,12 +22,11 @@ def may_reset(intent: Intent) -> bool:
     return writes_old_version or not verbs.isdisjoint(_RESETTING_VERBS)
 
 
-def notices(store: Store, agent: str, began: float, ended: float) -> list[str]:
+def notices(store: Store, agent: str, turn_start: float, began: float, ended: float) -> list[str]:
     """One for each checkout, about the call between these Unix times. Raises: HistoryError."""
-    turn = turns.newest(store, agent)
     by_worktree: dict[int, list[Stored]] = {}
     for stored in store.entries_naming(agent, began, ended):
-        if turn and _is_own_reset(stored, agent) and _took_lines_from_before(store, stored, turn.start):
+        if turn_start and _is_own_reset(stored, agent) and _took_lines_from_before(store, stored, turn_start):
             by_worktree.setdefault(stored.worktree, []).append(stored)
     texts = []
     for worktree, entries in by_worktree.items():
