@@ -8,6 +8,7 @@ import time
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
+from urllib.parse import quote
 
 import click
 import msgspec
@@ -386,6 +387,8 @@ def web(context: Context, no_browser: bool) -> None:
       synapse-git web --no-browser  # print the link
     """
     url = context.command("/v2/web", {}).document["url"]
+    if here := context.checkout_if_any:
+        url += f"#in={quote(os.fsencode(here.outer.root))}"
     context.answer({"url": url}, url)
     if host := context.env.get("SSH_CONNECTION", "").split(" ")[2:3]:
         port = url.split(":")[2].partition("/")[0]
