@@ -13,10 +13,13 @@ from rich.text import Text
 from synapse_git.agents import pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, SynapseError
+from synapse_git.changes.work import line_writers
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.live import diff
 from synapse_git.cli.live.commands import PROGRAM, Commands, command_line
 from synapse_git.cli.live.comments import Drafts
 from synapse_git.cli.live.dialogs import Cancelled, Dialogs, Panel
+from synapse_git.cli.live.diff import Spot
 from synapse_git.cli.live.selection import Part, Row, Selected, root_of
 from synapse_git.cli.live.terminal import Terminal
 from synapse_git.cli.worktrees.table import operand
@@ -135,11 +138,40 @@ class Actions:
             return _no_changes(row)
         if part.name == BRANCH:
             return "A whole branch is not undone here. Select a turn, or the uncommitted changes"
+        if (spot := selected.spot) and self._means_one_change(spot, part, selected):
+            return self._undo_change(row, part, spot)
         if part.name == NEW:
             return "Select one of the turns: press Tab, then the arrows"
         if part.is_turn:
             return self._confirm_and_undo(row, [*_turn("--turn", part), *paths], f"turn {part.name}")
         return self._confirm_and_undo(row, paths, "these changes")
+
+    def _means_one_change(self, spot: Spot, part: Part, selected: Selected) -> bool:
+        """On a changed line, ask whether its change is meant or all that is selected. Raises: Cancelled."""
+        if spot.line.sign == " ":
+            return False
+        if part.name == NEW:  # several turns are not undone at once
+            return True
+        whole = f"turn {part.name}" if part.is_turn else "the uncommitted changes"
+        if selected.file:
+            whole = "those in this file"
+        answer = self._dialogs.ask(f"Undo this change (c), or all of {whole} (a)? ").lower()
+        if answer not in ("c", "a"):
+            raise Cancelled
+        return answer == "c"
+
+    def _undo_change(self, row: Row, part: Part, spot: Spot) -> str:
+        file, words = spot.file, _turn("--turn", part)
+        if part.name == NEW and part.turns:
+            words = ["--since", str(min(part.turns))]
+        path, shown = os.fsdecode(repo_paths.to_bytes(file.path)), repo_paths.show(file.path)
+        if {line.sign for line in file.lines} in ({"+"}, {"-"}):  # the change is the whole file
+            return self._confirm_and_undo(row, [*words, "--", f"./{glob.escape(path)}"], f"the change of {shown}")
+        number = diff.change_in(line_writers.lines_of(os.path.join(root_of(row.worktree), path)), spot)
+        if not number:
+            return "This change is no longer in the file"
+        words += ["--", f"./{path}:{number}"]
+        return self._confirm_and_undo(row, words, f"the change at {shown}:{number}", by_line=True)
 
     def _undo_since(self, row: Row, selected: Selected) -> str:
         part = _as_turn(selected.part)
@@ -148,10 +180,11 @@ class Actions:
         words = [*_turn("--since", part), *_paths(selected)]
         return self._confirm_and_undo(row, words, f"turn {part.name} and all later ones")
 
-    def _confirm_and_undo(self, row: Row, words: Sequence[str], which: str) -> str:
+    def _confirm_and_undo(self, row: Row, words: Sequence[str], which: str, *, by_line: bool = False) -> str:
         dry_run = ["--dry-run", row.name, *words]
         self._dialogs.announce(_CHECKING)
-        planned = json.loads(self._commands.capture(row, "undo", "--json", *dry_run).out or "{}").get("undone")
+        plan = self._commands.capture(row, "undo", "--json", *dry_run).out
+        planned = json.loads(plan or "{}").get("undone")
         if not planned:
             self._dialogs.report(Panel(_NOTHING_DONE, self._commands.capture(row, "undo", *dry_run).lines()))
             return _NOTHING_DONE
@@ -159,6 +192,9 @@ class Actions:
         # The dry run exits with 1 if it would leave some places as they are.
         if not self._confirm(row, f"Undo {which}?", ["undo", *dry_run], note, tolerated=EXIT_REFUSED):
             return _NOTHING_DONE
+        # While the question was open, another change may have moved to that line.
+        if by_line and self._commands.capture(row, "undo", "--json", *dry_run).out != plan:
+            return f"The file was edited meanwhile. {_NOTHING_DONE}"
         if any(file.get("guessed") for file in planned):  # the command asks about changes that may be the person's
             return self._commands.run_on_terminal(row, "undo", row.name, *words)
         self._dialogs.announce("Undoing …")

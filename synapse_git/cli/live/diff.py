@@ -157,6 +157,28 @@ def number_in(lines: Sequence[str], spot: Spot) -> int:
     return max(candidates, key=likeness, default=-1) + 1
 
 
+def change_in(lines: Sequence[str], spot: Spot) -> int:
+    """The number of one of the file's present ``lines`` that the change at ``spot`` touches; 0 if it is gone."""
+    patch = spot.file.lines
+    before = after = spot.at
+    while _sign(patch, before) == "-":
+        before -= 1
+    while _sign(patch, after) == "-":
+        after += 1
+    if _sign(patch, after) == "+":
+        return number_in(lines, Spot(spot.file, after))
+    # A deletion is named by a neighbour, if possible one that touches no other deletion.
+    neighbours = (before, after) if _sign(patch, after + 1) == "-" else (after, before)
+    for at in neighbours:
+        if _sign(patch, at) == " " and (number := number_in(lines, Spot(spot.file, at))):
+            return number
+    return 0
+
+
+def _sign(patch: Sequence[Line], at: int) -> str:
+    return patch[at].sign if 0 <= at < len(patch) else ""
+
+
 def _plain(line: Line) -> str:
     return line.text.rstrip("\r").removeprefix("\ufeff")
 

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from rich.text import Text
 
 from synapse_git.base import texts
+from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
 from synapse_git.cli.live.selection import Selected
 from synapse_git.views.items import ListedItem
 from synapse_git.views.replies.overview import Place
@@ -42,7 +43,7 @@ _HELP = (
     ("S", "send your comments, each to the agent that wrote its line"),
     ("v V", "mark this agent's turns and warnings as seen, or everybody's"),
     ("d", "open the diff in Git's pager"),
-    ("u", "undo what is selected: the uncommitted changes, a turn, or a file"),
+    ("u", "undo the selected turn, uncommitted changes, file or line's change"),
     ("U", "undo the selected turn and all later ones"),
     ("c", "commit the selected turn, uncommitted changes or file"),
     ("L", "land this worktree's branch"),
@@ -92,6 +93,8 @@ def hints(
     is_other = bool(part and part.other)
     agent = row.agent if row else None
     has_lines = bool(agent and agent.work.files)
+    claims = agent.tasks if agent else ()
+    has_typed_claim = any(not claim.task.startswith((AUTOMATIC, COMMAND, LANDING)) for claim in claims)
     keys = {
         "? help": True,
         "q quit": True,
@@ -109,8 +112,8 @@ def hints(
         "d pager": bool(part or (agent and agent.tasks)) and not is_other,
         "e events": bool(part),
         "s message": bool(agent and agent.name != "you" and not is_uncertain(agent.name)),
-        "r release": bool(agent and agent.tasks),
-        "h hand over": bool(agent and agent.tasks),
+        "r release": has_typed_claim,
+        "h hand over": has_typed_claim,
     }
     line = Text()
     for hint in (hint for hint, applies in keys.items() if applies):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -13,6 +14,7 @@ from synapse_git.views.items import Kind, ListedItem
 from synapse_git.views.replies.overview import Activity, Agent, News, Place
 
 _STATES = ("working", "idle", "blocked", "waiting for you")
+_FILES_OF_TURN = re.compile(r"( turn \d+| \d+ turns) \(.*\)$")
 _NEEDS = {
     Kind.QUESTION: ("?", "bold yellow"),
     Kind.ERROR: ("✕", "red"),
@@ -61,23 +63,31 @@ def _state(agent: Agent) -> str:
     return agent.state if agent.state in _STATES else ""
 
 
-def needs_you(needs: Sequence[ListedItem]) -> list[Text]:
-    """One line for each item. Its names come first, so a narrow terminal cuts the detail."""
+def needs_you(needs: Sequence[ListedItem], width: int | None = None) -> list[Text]:
+    """One line for each item. If it will be cut at ``width``, a turn's files give way to the agent's answer."""
     lines = []
     for item in needs:
-        mark, style = _NEEDS[item.kind]
-        line = Text.assemble((f"{mark} ", style), texts.said(item.text, most=None))
-        if item.advice == "synapse-git allow":
-            line.append(". Press a", "bold")
-        elif item.kind == Kind.LOSS:
-            line.append(". Press l", "bold")
-        elif item.kind in (Kind.CONFLICT, Kind.STASHED):
-            line.append(f". {item.advice}", "dim")
-        elif item.detail:
-            detail = texts.said(item.detail, most=None)
-            line.append(f": “{detail}”" if item.kind == Kind.FINISHED else f": {detail}", "dim")
+        line = _need(item, item.text)
+        has_answer = item.kind == Kind.FINISHED and bool(item.detail)
+        if has_answer and width is not None and line.cell_len > width:
+            line = _need(item, _FILES_OF_TURN.sub(r"\1", item.text))
         lines.append(line)
     return lines
+
+
+def _need(item: ListedItem, text: str) -> Text:
+    mark, style = _NEEDS[item.kind]
+    line = Text.assemble((f"{mark} ", style), texts.said(text, most=None))
+    if item.advice == "synapse-git allow":
+        line.append(". Press a", "bold")
+    elif item.kind == Kind.LOSS:
+        line.append(". Press l", "bold")
+    elif item.kind in (Kind.CONFLICT, Kind.STASHED):
+        line.append(f". {item.advice}", "dim")
+    elif item.detail:
+        detail = texts.said(item.detail, most=None)
+        line.append(f": “{detail}”" if item.kind == Kind.FINISHED else f": {detail}", "dim")
+    return line
 
 
 def notices(worktrees: Sequence[Place]) -> list[Text]:

@@ -160,7 +160,7 @@ class Screen:
 def _overview(view: View, selected: Row | None, focus: Pane, width: int, height: int) -> list[Text]:
     """The upper part: what needs the person, the tables, and notices."""
     return [
-        *_first(notices.needs_you(view.needs), min(_MAX_NEEDS, height // 5), width),
+        *_first(notices.needs_you(view.needs, width - 2), min(_MAX_NEEDS, height // 5), width),
         *_table(view, selected, focus, width, max(height // 3, 2)),
         *_team(view, width, height // 5),
         *_first(notices.notices(view.worktrees), min(_MAX_NOTICES, height // 10), width),

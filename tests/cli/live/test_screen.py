@@ -2,13 +2,15 @@
 
 import pytest
 
+from synapse_git.base.constants import AUTOMATIC
 from synapse_git.cli.live import diff as live_diff
+from synapse_git.cli.live import keys
 from synapse_git.cli.live.screen import Page, Screen, View, in_stable_order
 from synapse_git.cli.live.selection import Pane, Part, Position, Selected
 from synapse_git.views import changed_words, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
-from synapse_git.views.replies.overview import Agent, Place, Work
+from synapse_git.views.replies.overview import Agent, Place, Task, Work
 
 ODD = 'sp ace/"ü" b\t.py'
 
@@ -94,3 +96,26 @@ def test_changed_words_stay_marked_after_tabs_escapes_wrapping_and_a_second_turn
     for row in live_diff.draw(live_diff.parse(patch, changed_words.find(patch)), 31, {}):
         marked += [row.text.plain[span.start : span.end] for span in row.text.spans if "underline" in span.style]
     assert marked == ["ol", "d", "ne", "wer"] * 2
+
+
+def test_a_removed_line_is_placed_by_its_replacement_or_by_a_neighbour_of_no_other_deletion():
+    (file,) = live_diff.parse("diff --git a/f b/f\n@@ -1,7 +1,4 @@\n-old\n+new\n a\n-b\n c\n-d\n e\n")
+    now = ["mine", "new", "a", "c", "e"]
+    assert [live_diff.change_in(now, live_diff.Spot(file, at)) for at in (0, 1, 3, 5)] == [2, 2, 3, 5]
+
+
+@pytest.mark.parametrize("width", [80, 160])
+def test_the_files_of_a_turn_give_way_to_the_answer(width):
+    text = "claude-1 finished turn 2 (app/(shop)/checkout/page.tsx, app/cart.tsx and 3 more)"
+    item = Item(Kind.FINISHED, "", 0, "", "", text, detail="The cart works, but two tests fail.")
+    view = View(needs=[item.listed("")])
+    line = Screen().draw(view, Selected(), Pane.AGENTS, Page.REVIEW, Position(), (width, 24)).lines[0].plain
+    assert "finished turn 2" in line and item.detail in line
+    assert ("page.tsx" in line) == (width > 80)
+
+
+@pytest.mark.parametrize(("task", "is_offered"), [("login", True), (f"{AUTOMATIC}ana", False)])
+def test_release_and_hand_over_are_offered_only_for_a_typed_claim(task, is_offered):
+    place = Place(worktree="wt:a", root="/a", name="a", agents=[Agent(name="ana", tasks=[Task(task, "", "ana")])])
+    footer = keys.hints([place], [], Selected(View([place]).rows()[0]), 0, 200, has_team=False).plain
+    assert ("r release" in footer) == ("h hand over" in footer) == is_offered

@@ -1,0 +1,32 @@
+"""Undoing one change from the live view's diff."""
+
+from tests.live_terminal import live_view
+from tests.simulated_agent.agent import SimulatedAgent
+
+PATH = "pages/[id] x.txt"
+BASE = "".join(f"line {number}\n" for number in range(1, 13))
+
+
+def test_the_marked_change_is_undone_where_it_is_now_and_only_as_previewed(box, repo):
+    file = box.write(PATH, BASE)
+    box.done("sh", "-c", "git add . && git commit -qm page")
+    agent = SimulatedAgent.started(box)
+    agent.event("UserPromptSubmit", prompt="two changes")
+    agent.edit(PATH, "line 5\n", "unwanted\n")
+    agent.edit(PATH, "line 3\n", "good\n")
+    agent.event("Stop")
+    with live_view(box, COLUMNS="200", LINES="40") as type_until:
+        type_until("", "Turn 1")
+        type_until("\t", "+unwanted")
+        type_until("\t\t", "m comment")
+        type_until("jjju", "or all of turn 1 (a)?")
+        type_until("c\n", ":5? [y/N]")
+        file.write_text("mine\nmine too\n" + file.read_text())
+        type_until("y\n", "edited meanwhile")
+        type_until("u", "(a)?")
+        type_until("a\n", "Undo turn 1? [y/N]")
+        type_until("\nu", "(a)?")
+        type_until("c\n", ":7? [y/N]")
+        type_until("y\n", "Press Enter")
+    assert file.read_text() == "mine\nmine too\n" + BASE.replace("line 3", "good")
+    assert "(partly undone)" in box.done("synapse-git", "turns")
