@@ -125,7 +125,7 @@ class WebPage:
 
     async def _review(self, what: str, asked: Mapping[str, str]) -> Response:
         """Answer with a writer's ``diff`` or its ``turns``."""
-        from synapse_git.views import review  # the hub starts sooner without it
+        from synapse_git.views import review, syntax_colours  # the hub starts sooner without them
 
         answer: Diff | Turns = Diff() if what == "diff" else Turns()
         location, writer = await self._services.overview.location(asked.get("worktree", "")), asked.get("writer", "")
@@ -142,6 +142,9 @@ class WebPage:
                 answer = Turns(await in_own_thread(review.turns_of, os.environ, location.root, writer))
         except SynapseError as error:
             answer = msgspec.structs.replace(answer, problem=texts.said(error, most=None))
+        if isinstance(answer, Diff):
+            colours = await in_own_thread(syntax_colours.find, answer.patch)
+            answer = msgspec.structs.replace(answer, colours=colours)
         return JSONResponse(msgspec.to_builtins(answer), headers=_PRIVATE)
 
     async def _live(self) -> AsyncIterator[bytes]:

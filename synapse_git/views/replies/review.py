@@ -26,6 +26,7 @@ class Diff(Struct, frozen=True):
     """``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it.
 
     ``words``: the changed words, as `changed_words.find` gives them.
+    ``colours``: for the page, what `syntax_colours.find` gives.
     """
 
     patch: str = ""
@@ -33,3 +34,4 @@ class Diff(Struct, frozen=True):
     note: str = ""
     words: Mapping[int, Sequence[tuple[int, int]]] = field(default_factory=dict)
     problem: str = ""
+    colours: Mapping[int, Sequence[tuple[int, int, str]]] = field(default_factory=dict)

@@ -1,0 +1,126 @@
+"""Find the keywords, strings and comments in a patch, for the page. The result has positions, never markup.
+
+Pygments runs in a child process. Its patterns can take minutes on unusual text, and would hold
+the hub's interpreter lock for that long.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from synapse_git.views.patch_paths import unquoted
+
+if TYPE_CHECKING:
+    from pygments.lexer import Lexer
+
+Colours = dict[int, list[tuple[int, int, str]]]
+"""By the index of a line in the patch: start, end and kind. Positions are as in `changed_words`."""
+
+_TIMEOUT_S = 3.0
+# A longer line is generated or minified.
+_MAX_LINE_LENGTH = 1000
+# By the start of the name of a token's type.
+_KINDS = {
+    "Token.Comment.Preproc": "keyword",
+    "Token.Comment": "comment",
+    "Token.Keyword": "keyword",
+    "Token.Operator.Word": "keyword",
+    "Token.Literal.String": "string",
+    "Token.Literal.Number": "number",
+    "Token.Name.Class": "name",
+    "Token.Name.Decorator": "name",
+    "Token.Name.Function": "name",
+    "Token.Name.Tag": "name",
+    "Token.Generic.Heading": "name",
+    "Token.Generic.Subheading": "name",
+}
+
+
+@lru_cache(maxsize=4)
+def find(patch: str) -> Colours:
+    """Colour as many hunks as the time allows. Files of an unknown language get no colours."""
+    if not patch:
+        return {}
+    command = [sys.executable, "-I", "-m", __name__]
+    try:
+        printed = subprocess.run(
+            command, input=patch.encode(), capture_output=True, cwd="/", timeout=_TIMEOUT_S, check=False
+        ).stdout
+    except subprocess.TimeoutExpired as timeout:
+        printed = timeout.stdout or b""
+    except OSError:
+        return {}
+    colours: Colours = {}
+    for line in printed.split(b"\n")[:-1]:
+        colours.update(json.loads(line))
+    return colours
+
+
+def _sides(patch: str) -> Iterator[tuple[str, dict[int, str]]]:
+    """Yield the old and the new side of each hunk: the file's name, and the lines by their index.
+
+    Each is lexed by itself, so that a quote in a removed line does not colour the added ones.
+    """
+    name, in_hunk = "", False
+    old: dict[int, str] = {}
+    new: dict[int, str] = {}
+    for at, line in enumerate([*patch.split("\n"), ""]):
+        sign, text = line[:1], line[1:].removesuffix("\r")
+        if in_hunk and sign in ("-", "+", " ", "\\"):
+            if len(text) > _MAX_LINE_LENGTH:
+                continue
+            if sign in "- ":
+                old[at] = text
+            if sign in "+ ":
+                new[at] = text
+            continue
+        if in_hunk:
+            yield name, old
+            yield name, new
+        old, new, in_hunk = {}, {}, sign == "@"
+        if line.startswith(("--- ", "+++ ")) and line[4:] != "/dev/null":
+            name = unquoted(line[4:].removesuffix("\t"))
+
+
+def _colour(lexer: Lexer, lines: dict[int, str]) -> Colours:
+    colours: Colours = {at: [] for at in lines}
+    rows = iter(colours.values())
+    row, column = next(rows, []), 0
+    # Unlike `get_tokens`, this leaves blank lines and carriage returns where they are.
+    for _, token, value in lexer.get_tokens_unprocessed("\n".join(lines.values()) + "\n"):
+        kind = _kind_of(str(token))
+        for number, piece in enumerate(value.split("\n")):
+            if number:
+                row, column = next(rows, []), 0
+            if kind and piece:
+                row.append((column, column + len(piece), kind))
+            column += len(piece)
+    return colours
+
+
+def _kind_of(token: str) -> str:
+    for start, kind in _KINDS.items():
+        if token.startswith(start):
+            return kind
+    return ""
+
+
+def _main() -> None:
+    """Read a patch, and print a line of JSON for each side as soon as it is done."""
+    from pygments.lexers import find_lexer_class_for_filename  # only the child loads it
+
+    lexer_class_for = lru_cache(find_lexer_class_for_filename)
+    for name, lines in _sides(sys.stdin.buffer.read().decode()):
+        if lexer_class := lexer_class_for(name):
+            lexer = lexer_class(startinline=True)  # a hunk of PHP has no opening tag
+            sys.stdout.write(json.dumps(list(_colour(lexer, lines).items())) + "\n")
+            sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    _main()

@@ -1,0 +1,31 @@
+"""The positions of a patch's syntax colours."""
+
+from synapse_git.views import syntax_colours
+
+
+def coloured(patch):
+    lines, found = patch.split("\n"), []
+    for at, ranges in sorted(syntax_colours.find(patch).items()):
+        found += [(lines[at][1:][start:end], kind) for start, end, kind in ranges if kind != "string"]
+    return found
+
+
+def test_each_side_is_coloured_by_itself_in_the_language_of_its_file(box, monkeypatch):
+    monkeypatch.setattr(syntax_colours, "_TIMEOUT_S", 60)
+    box.cwd = box.init()
+    box.write('a "ü".py', '\nx = """\n')
+    box.write("gone now.sql", "-- a/note.txt\nSELECT")
+    box.done("sh", "-c", "git add . && git commit -qm old && rm gone*")
+    box.write('a "ü".py', '\nx = "😀" or 12\r\n' + "1," * 999)
+    box.write("notes.unknown", "if 1\n")
+    assert coloured(box.done("sh", "-c", "git add -A && git diff --cached")) == [
+        ("or", "keyword"),
+        ("12", "number"),
+        ("-- a/note.txt", "comment"),
+        ("SELECT", "keyword"),
+    ]
+
+
+def test_a_patch_stays_plain_when_the_time_is_up(monkeypatch):
+    monkeypatch.setattr(syntax_colours, "_TIMEOUT_S", 0.001)
+    assert coloured("+++ b/slow.py\n@@ -0,0 +1 @@\n+pass\n") == []
