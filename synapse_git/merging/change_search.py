@@ -10,11 +10,15 @@ import stat
 from collections import Counter
 from contextlib import ExitStack
 from functools import cache, cached_property, lru_cache, partial
+from typing import TYPE_CHECKING
 
 from synapse_git.merging import main_log, trial_merge
 from synapse_git.merging.main_log import FileChange, MainLog
 from synapse_git.repo import git
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
+
+if TYPE_CHECKING:
+    from synapse_git.merging.taken_back import TakenBack
 
 # A larger file rules nothing out.
 _MAX_READ_BYTES = 4 << 20
@@ -30,6 +34,7 @@ class ChangeSearch:
     def __init__(self, common_dir: str, base: str, tip: str, main: str) -> None:
         self.failures = 0
         self._common_dir = common_dir
+        self._main = main
         self._log = MainLog(common_dir, base, tip, main)
         self._objects = GitObjects(common_dir)
         self._cleanup = ExitStack()
@@ -62,6 +67,16 @@ class ChangeSearch:
         """The position of main's first commit from ``start`` on that undoes main's commit at ``position``."""
         commit = self._log.commits[position]
         return self.find(commit.id, commit.parent, max(start, position))
+
+    def has_commits_after(self, position: int) -> bool:
+        return position + 1 < len(self._log.commits)
+
+    def taken_back(self, old: str, new: str, position: int) -> TakenBack:
+        """What main's tip has taken back of a change that began to arrive at ``position``."""
+        from synapse_git.merging.taken_back import MergedChange  # loads pygit2
+
+        change = MergedChange(self._objects, self._log, old, new, position)
+        return change.taken_back(self._diff(old, new), self._main)
 
     def is_at(self, old: str, new: str, position: int, *, squashed_from: str) -> bool:
         """Does main's commit at ``position`` have the change? An empty change proves nothing.

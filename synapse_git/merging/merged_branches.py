@@ -60,10 +60,14 @@ def is_merged(root: str, tip: str, targets: Iterable[str]) -> bool:
     """Could ``tip`` go without the loss of any content, given one of the commits ``targets``? Raises: CheckoutError.
 
     Unlike `has_changes_of`, this also holds if the commits that are not merged change nothing.
+    It does not hold if the target has taken some changes back.
     """
     common_dir = git.output(root, "rev-parse", "--path-format=absolute", "--git-common-dir")
     for target in targets:
-        last = merged_part(common_dir, tip, target).last
+        part = merged_part(common_dir, tip, target)
+        if part.taken_back:
+            continue
+        last = part.last
         if last == tip or (last and not git.output(root, "diff-tree", "--ignore-submodules=none", last, tip, "--")):
             return True
     return False
@@ -106,9 +110,25 @@ def _prove(common_dir: str, search: ChangeSearch, base: str, tip: str) -> Merged
         arrivals[index:] = _arrivals(common_dir, search, arrivals[index].old, tip, reverted_at)
     if search.failures > earlier_failures:  # a revert cannot be ruled out
         return MergedPart(base, base)
+    arrivals, taken_back = _at_tip(search, arrivals)
     last = arrivals[-1].new if arrivals else base
     is_reverted = last != furthest and bool(git.output(common_dir, "rev-list", "-1", f"{last}..{furthest}", "--"))
-    return MergedPart(base, last, is_reverted)
+    return MergedPart(base, last, is_reverted, tuple(sorted(taken_back.items())))
+
+
+def _at_tip(search: ChangeSearch, arrivals: list[_Arrival]) -> tuple[list[_Arrival], dict[str, str]]:
+    """The arrivals that main's tip has not wholly undone, and the `TakenBack.commits` of those.
+
+    Each is compared together with all later ones, so that the branch's own corrections are no reverts.
+    """
+    commits: dict[str, str] = {}
+    for index, arrival in enumerate(arrivals):
+        if search.has_commits_after(arrival.position):
+            found = search.taken_back(arrival.old, arrivals[-1].new, arrival.position)
+            if found.is_all:
+                return _at_tip(search, arrivals[:index])
+            commits |= found.commits
+    return arrivals, commits
 
 
 def _arrivals(common_dir: str, search: ChangeSearch, base: str, tip: str, start: int) -> list[_Arrival]:

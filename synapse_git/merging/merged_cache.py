@@ -15,8 +15,8 @@ NAME = "merged.json"
 
 _FORMAT = Format(version=1, max_bytes=1 << 20)
 _MAX_ANSWERS = 500
-# Up to 0.6.4 the key was "answers". Those took a moved file for a deleted one, so they are not read.
-_KEY = "answers_2"
+# Earlier releases used "answers" and "answers_2". Those miss moved files or reverts, so they are not read.
+_KEY = "answers_3"
 
 _writing = threading.Lock()
 
@@ -26,11 +26,13 @@ class MergedPart(NamedTuple):
 
     ``base``: Git's merge base, '' if there is none. ``last``: the branch's last merged commit, or else ``base``.
     ``is_reverted``: main had commits after ``last`` too, and has undone some of them.
+    ``taken_back``: the paths in which main has undone some of the merged changes, each with the commit that did.
     """
 
     base: str
     last: str
     is_reverted: bool = False
+    taken_back: tuple[tuple[str, str], ...] = ()
 
     @property
     def is_rewritten(self) -> bool:
@@ -40,8 +42,8 @@ class MergedPart(NamedTuple):
 
 def get(common_dir: str, tip: str, main: str) -> MergedPart | None:
     match _read(common_dir).get(f"{tip} {main}"):
-        case [str(base), str(last), bool(is_reverted)]:
-            return MergedPart(base, last, is_reverted)
+        case [str(base), str(last), bool(is_reverted), dict(taken_back)]:
+            return MergedPart(base, last, is_reverted, tuple(taken_back.items()))
         case _:
             return None
 
@@ -52,7 +54,7 @@ def put(common_dir: str, tip: str, main: str, part: MergedPart) -> None:
         return
     with _writing, suppress(OSError, NewerFormat):
         answers = _read(common_dir)
-        answers[f"{tip} {main}"] = part
+        answers[f"{tip} {main}"] = [part.base, part.last, part.is_reverted, dict(part.taken_back)]
         trim(answers, _MAX_ANSWERS)
         files.make_folder(os.path.dirname(_path(common_dir)))
         _FORMAT.write(_path(common_dir), {_KEY: answers})
