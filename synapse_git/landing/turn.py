@@ -19,6 +19,7 @@ from synapse_git.landing.model.outcome import NotLanded, Outcome, Status
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destinations
 from synapse_git.landing.stages.people import people_in
+from synapse_git.repo import mainlines
 
 
 def land_all(
@@ -56,21 +57,23 @@ def _plan_all(invocation: Invocation, destinations: Destinations) -> list[Outcom
 
 
 def _remove(invocation: Invocation, lander: Lander, outcome: Outcome, destinations: Destinations) -> None:
-    from synapse_git.landing.tidy import removal
+    from synapse_git.landing.tidy import removal, tidying
 
     here = invocation.checkout
     try:
         branch = branches.current(here, outcome.branch)
         main = destinations.plan(branch).main()
         if branches.is_merged(here, branch, main):
+            why = tidying.why_it_stays(here, mainlines.read(here.common_dir), branch, [main])
+        else:
+            why = f"it has commits that {main.shown} lacks"
+        if not why:
             verdict = removal.judge(here, branch, main.root, people_in(invocation, branch.root))
             verdict = removal.carry_out(here, lander.steps, verdict)
             why, outcome.set_aside = verdict.kept, verdict.set_aside
             if verdict.why_branch_stays:
                 outcome.notes.append(f"its worktree is removed, but {verdict.why_branch_stays}")
                 return
-        else:
-            why = f"it has commits that {main.shown} lacks"
     except (NotLanded, CheckoutError, OSError) as error:
         why = texts.said(error)
     outcome.removed = not why

@@ -163,6 +163,20 @@ def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting,
     except (OSError, ValueError, RecursionError) as error:
         errors.append(f"{path} cannot be read: {error}. Fix the file")
         return {}
+    return _values(document, path, errors, unknown)
+
+
+def read_content(raw: bytes, path: str, errors: list[str]) -> dict[Setting, str]:
+    """`read_file`, for a committed version. ``path``: what errors call it."""
+    try:
+        document = _parse(raw)
+    except (ValueError, RecursionError) as error:
+        errors.append(f"{path} cannot be read: {error}. Fix the file")
+        return {}
+    return _values(document, path, errors, [])
+
+
+def _values(document: Mapping[str, object], path: str, errors: list[str], unknown: list[str]) -> dict[Setting, str]:
     known = {name.replace("_", ""): setting for setting, name in POLICIES.items()}
     found = {}
     for table, entries in document.items():
@@ -204,9 +218,12 @@ def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting,
 def _load(path: str) -> dict[str, object]:
     if not os.path.lexists(path):
         return {}
+    return _parse(files.read(path, MAX_FILE_BYTES + 1))
+
+
+def _parse(raw: bytes) -> dict[str, object]:
     import tomllib
 
-    raw = files.read(path, MAX_FILE_BYTES + 1)
     if len(raw) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes")
     # Editors and shells on Windows write a byte order mark, some of them with UTF-16.

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import branch_refs, checkout, git, git_config, guard_settings, refs, settings
+from synapse_git.repo import base_lists, branch_refs, checkout, git, git_config, refs, settings
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.remotes import RemoteBranch
 
@@ -18,6 +18,7 @@ DEVELOP = "develop"
 MAIN_NAMES = ("main", "master", "trunk", DEVELOP)
 DEPLOY_NAMES = ("staging", "production")
 
+_PERMANENT_NAMES = ("dev", "development", "next", "qa", "prod")
 _ORIGIN = "origin"
 _WORD = r"(?:releases?|rel|stable|maint|maintenance|support|lts)"
 _VERSION = r"v?\d+(?:[._-](?:\d+|x))*(?:[._-]?(?:alpha|beta|rc)[._-]?\d*)?"
@@ -170,11 +171,24 @@ class Mainlines:
         shared = git.output(self.common_dir, "merge-base", local.commit, remote.commit, ok=(0, 1))
         return local if shared == remote.commit else remote
 
+    @property
+    def unreadable_list(self) -> str:
+        """Why a list of long-lived branches cannot be read, or ''. Nothing may be deleted then."""
+        return next((found.problem for found in self._lists if found.problem), "")
+
     @cached_property
     def _patterns(self) -> list[str]:
         values = self._config.all_values(settings.LAND_BASES)
-        values.append(guard_settings.read_file(self._first_root(), [], []).get(settings.LAND_BASES, ""))
+        values += [found.patterns for found in self._lists]
         return " ".join(values).replace(",", " ").split()
+
+    @cached_property
+    def _lists(self) -> list[base_lists.BaseList]:
+        """The lists of the first checkout and of main. That checkout may be on a branch with an older file."""
+        found = [base_lists.in_checkout(self._first_root())]
+        for ref in self.main.refs if self.main else ():
+            found.append(base_lists.on_branch(self.common_dir, ref))
+        return found
 
     def _first_root(self) -> str:
         """A bare repository has no checkout of its own, so its first worktree stands in."""
@@ -187,6 +201,15 @@ class Mainlines:
     def setting(self, branch: str, key: str) -> str:
         """A value in a branch's section of the configuration, '' if it is not set."""
         return self._values.get(f"branch.{branch}.{key.lower()}", "")
+
+    def tracks_pushes(self, name: str) -> bool:
+        """Would a push of this branch leave a remote-tracking ref? In a single-branch clone it does not."""
+        remote = self.setting(name, "pushRemote") or self._values.get("remote.pushdefault") or self._primary_remote
+        sources = []
+        for entry in self._config.entries:
+            if entry.key == f"remote.{remote}.fetch":
+                sources.append(entry.value.removeprefix("+").partition(":")[0])
+        return not sources or any(fnmatchcase(LOCAL + name, source) for source in sources)
 
     def name_of(self, ref: str) -> str:
         """``cart`` for ``refs/heads/cart`` and ``refs/remotes/origin/cart``; '' for any other kind of ref."""
@@ -230,7 +253,9 @@ class Mainlines:
     def _counterpart(self, name: str) -> RemoteBranch | None:
         """The upstream of a local branch, else that name on origin or the only remote."""
         if upstream := self._upstream(name):
-            return upstream
+            default = self._default_of(upstream.remote)
+            was_renamed = bool(default) and upstream.name in MAIN_NAMES and upstream.ref not in self.refs
+            return RemoteBranch(upstream.remote, default) if was_renamed else upstream
         return RemoteBranch(self._primary_remote, name) if self._primary_remote else None
 
     def _fetched(self, name: str) -> Ref | None:
@@ -242,6 +267,11 @@ class Mainlines:
             remotes.insert(0, self.remote_main.remote)
         candidates = (RemoteBranch(remote, name).ref for remote in remotes)
         return next((self.refs[ref] for ref in candidates if ref in self.refs), None)
+
+
+def is_permanent(name: str) -> bool:
+    """Do teams usually keep a branch of this name? It is never tidied, and an agent needs a yes to force it."""
+    return name in _PERMANENT_NAMES or name.startswith("release/")
 
 
 def read(common_dir: str) -> Mainlines:

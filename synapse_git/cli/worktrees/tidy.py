@@ -14,7 +14,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees import land_report
-from synapse_git.landing.destinations import missing_objects
+from synapse_git.landing.destinations import default_branch, missing_objects
 from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.model import activity, set_aside, state
 from synapse_git.landing.model.invocation import Invocation
@@ -22,7 +22,7 @@ from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages.people import people_in
 from synapse_git.landing.tidy import removal, tidying
 from synapse_git.landing.tidy.removal import Verdict
-from synapse_git.repo import git, partial_clones
+from synapse_git.repo import git, guard_settings, mainlines, partial_clones
 
 
 @command()
@@ -86,12 +86,19 @@ def _fetch(invocation: Invocation, *, with_branches: bool) -> list[str]:
         shown = repo_paths.show(remote.short)
         output.message(f"fetching {shown}")
         done = network.fetch(here.root, remote)
-        if not done.ok:
+        renamed = None
+        if not done.ok and remote == mainlines.read(here.common_dir).remote_main:
+            renamed = default_branch.follow_rename(network, here.root, remote)
+        if renamed:
+            notes.append(f"{shown} is gone, and the remote's default branch is now {repo_paths.show(renamed.short)}")
+        if not done.ok and not renamed:
             why = "".join(done.errors[:1]).removeprefix("fatal: ")
             notes.append(f"Git could not fetch {shown}, so the last fetch is used: {why}")
         elif partial_clones.is_partial(here.common_dir):
+            tip = git.commit_id(here.root, (renamed or remote).ref)
+            network.fetch_file(here.root, tip, guard_settings.FILE)
             for branch in members:
-                missing_objects.fetch(network, here, remote.remote, branch.commit, git.commit_id(here.root, remote.ref))
+                missing_objects.fetch(network, here, remote.remote, branch.commit, tip)
     return notes
 
 

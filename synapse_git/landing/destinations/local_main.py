@@ -14,7 +14,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages import combine, partial_checkout, remarks, submodules
+from synapse_git.landing.stages import combine, partial_checkout, partial_reverts, remarks, submodules
 from synapse_git.landing.stages.checks import check_main
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
@@ -52,7 +52,7 @@ class LocalMain:
         return None
 
     def check_branch(self, branch: Branch) -> None:
-        """Any branch may land."""
+        partial_reverts.check(self._here, branch, self.main())
 
     def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
         if wanted is not Method.REBASE:

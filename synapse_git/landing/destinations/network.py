@@ -78,6 +78,14 @@ class Network:
         """Delete the remote-tracking ref of a branch that the remote no longer has."""
         return self._git(directory, _FETCH_TIMEOUT_S, "update-ref", "--no-deref", "-d", branch.ref)
 
+    def set_default(self, directory: str, branch: RemoteBranch) -> Done:
+        """Point the remote's HEAD in this clone at a fetched branch."""
+        return self._git(directory, _FETCH_TIMEOUT_S, "remote", "set-head", "--", branch.remote, branch.name)
+
+    def fetch_file(self, directory: str, revision: str, path: str) -> Done:
+        """Have Git fetch one file into a partial clone, if that lacks it."""
+        return self._git(directory, _FETCH_TIMEOUT_S, "cat-file", "-s", f"{revision}:{path}")
+
     def fetch_commits(self, directory: str, url: str, ref: str) -> Done:
         """Fetch the commits of ``ref`` from an address. No local ref changes."""
         return self._fetch(directory, url, ref)

@@ -15,7 +15,7 @@ from synapse_git.landing.model.steps import Done
 from synapse_git.repo import git, remotes
 from synapse_git.repo.remotes import RemoteBranch
 
-_DEFAULT_BRANCH = re.compile(r"^ref: refs/heads/(\S+)\tHEAD$", re.MULTILINE)
+DEFAULT_BRANCH = re.compile(r"^ref: refs/heads/(\S+)\tHEAD$", re.MULTILINE)
 
 
 class RemoteView:
@@ -106,7 +106,7 @@ class LiveRemoteView(RemoteView):
         done = self._network.list_refs(self._root, source, "HEAD", *refs)
         self._check(done, subject)
         printed = os.fsdecode(done.printed)
-        if default := _DEFAULT_BRANCH.search(printed):
+        if default := DEFAULT_BRANCH.search(printed):
             self._defaults[remote] = default[1]
         rows = (line.partition("\t") for line in printed.splitlines())
         return {ref: commit for commit, _, ref in rows}

@@ -183,6 +183,13 @@ def in_its_worktree(here: Checkout, branch: Branch, command: str) -> str:
     return command if is_temporary(branch.root) or is_here else f"cd {texts.shell(branch.root)} && {command}"
 
 
+def on_branch(here: Checkout, branch: Branch, command: str) -> str:
+    """`in_its_worktree`, for a branch that may have none."""
+    if branch.root:
+        return in_its_worktree(here, branch, command)
+    return f"git switch {texts.shell(branch.name)} && {command}"
+
+
 def _conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
     is_partly_merged = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).is_rewritten
     if method is Method.REBASE or (is_partly_merged and method is not Method.MERGE_MAIN):

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from synapse_git.landing.model import own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
+from synapse_git.merging.merged_cache import MergedPart
 from synapse_git.repo import git
 from synapse_git.repo.bases import Bases, Why
 from synapse_git.repo.mainlines import Mainline
@@ -75,17 +76,28 @@ def find(common_dir: str, candidates: Collection[Branch], graph: Graph) -> set[s
     names = own_commits.having_any(common_dir, contained)
     for branch in candidates:
         has_diverged = branch.commit in graph.commits and not graph.is_on_top(branch.commit)
-        if has_diverged and _was_rewritten_into(common_dir, branch, graph.base):
+        if has_diverged and _as_merged(common_dir, branch, graph.base):
             names.add(branch.name)
     return names
 
 
-def _was_rewritten_into(common_dir: str, branch: Branch, main: str) -> bool:
-    """By a squash or a rebase, perhaps after reviewers added commits to it on the remote."""
-    if merged_branches.has_changes_of(common_dir, main, branch.commit):
-        return True
+def partly_taken_back(common_dir: str, branch: Branch, main: str) -> MergedPart | None:
+    """How ``main`` got a merged branch, if it has undone some of its changes since. Raises: CheckoutError."""
+    part = _as_merged(common_dir, branch, main)
+    return part if part and part.taken_back else None
+
+
+def _as_merged(common_dir: str, branch: Branch, main: str) -> MergedPart | None:
+    """How ``main`` got the whole branch, perhaps after reviewers added commits to it on the remote."""
+    part = merged_branches.merged_part(common_dir, branch.commit, main)
+    if part.last == branch.commit:
+        return part
     if not branch.upstream.startswith("refs/remotes/"):
-        return False
+        return None
     options = ("--format=%(objectname)", "--contains", branch.commit)
-    reviewed = git.output(common_dir, "for-each-ref", *options, branch.upstream).split()
-    return any(merged_branches.has_changes_of(common_dir, main, tip) for tip in reviewed if tip != branch.commit)
+    for reviewed in git.output(common_dir, "for-each-ref", *options, branch.upstream).split():
+        if reviewed != branch.commit:
+            part = merged_branches.merged_part(common_dir, reviewed, main)
+            if part.last == reviewed:
+                return part
+    return None

@@ -10,12 +10,13 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.stages import partial_reverts
 from synapse_git.landing.tidy import merged, removal
 from synapse_git.landing.tidy.removal import Verdict
-from synapse_git.repo import bases, reflogs
+from synapse_git.repo import bases, mainlines, reflogs
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.mainlines import Mainline
+from synapse_git.repo.mainlines import Mainline, Mainlines
 from synapse_git.repo.remotes import RemoteBranch
 
 
@@ -23,7 +24,7 @@ class Merged(NamedTuple):
     """``branches``: those that their bases have. ``into``: main as they were compared with it, such as ``origin/main``.
 
     ``begun``: the names of those with a commit of their own. ``main_root``: the checkout of main, or ''.
-    ``held_back``: the ones that are merged somewhere, but perhaps not where they belong.
+    ``held_back``: the ones that are merged somewhere, but must stay.
     """
 
     into: str
@@ -69,11 +70,27 @@ def find(here: Checkout, *, with_branches: bool = False) -> Merged:
     for branch, lines in merged_in.items():
         if others := [line for line in known.of(branch.ref, branch.commit).lines if line not in lines]:
             held_back[branch] = _in_doubt(branch, lines[0], others[0])
+        elif why := why_it_stays(
+            here, known.mainlines, branch, [branches.of_ref(line.published, local) for line in lines]
+        ):
+            held_back[branch] = Verdict(branch, why)
         else:
             found[branch.name] = branch
     main_root = branches.of_ref(main.local, local).root if main.local else ""
     begun = own_commits.having_any(here.common_dir, found.values())
     return Merged(main.published.short, [*found.values()], begun, main_root, [*held_back.values()])
+
+
+def why_it_stays(here: Checkout, lines: Mainlines, branch: Branch, merged_into: Sequence[Branch]) -> str:
+    """Why a merged branch may not be removed, whatever is in its worktree; '' if it may. Raises: CheckoutError."""
+    if mainlines.is_permanent(branch.name):
+        return "a branch of that name is never tidied"
+    if lines.unreadable_list:
+        return f"it is not known which branches are long-lived. {lines.unreadable_list}"
+    for base in merged_into:
+        if part := merged.partly_taken_back(here.common_dir, branch, base.commit):
+            return partial_reverts.why_kept(here, branch, part, base.name)
+    return ""
 
 
 def _candidates(known: Bases, local: Mapping[str, Branch], *, with_branches: bool) -> list[Branch]:
