@@ -12,9 +12,13 @@ from synapse_git.landing.destinations import rewrites
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.rewrites import BranchCommit, Rewrites
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import git
+from synapse_git.repo import earlier_tips, git, reflogs
 from synapse_git.repo.reflogs import RefMove
 
+AMENDS = ("commit (amend)", "fixup: updating ")
+"""How Git logs ``commit --amend`` and ``history fixup``."""
+
+_MAX_REFLOG_ENTRIES = 1000
 _CHERRY_PICKS = ("cherry-pick", "commit (cherry-pick)")
 _REMOTES = "refs/remotes/"
 
@@ -26,7 +30,7 @@ def moves_since(common_dir: str, log: Sequence[RefMove], pushed: str) -> list[Re
     """
     if not log:
         return []
-    tips = {move.commit for move in log}
+    tips = {move.commit for move in log[:_MAX_REFLOG_ENTRIES]}
     containing = {pushed, *git.output(common_dir, "rev-list", "--ancestry-path", *tips, f"^{pushed}", "--").split()}
     for index, move in enumerate(log):
         if move.commit in containing:
@@ -34,16 +38,37 @@ def moves_since(common_dir: str, log: Sequence[RefMove], pushed: str) -> list[Re
     return []
 
 
+def reaches_back(common_dir: str, ref: str, log: Sequence[RefMove], target: Target) -> bool:
+    """Would ``log``, the reflog of ``ref``, show it if the branch had had the pushed tip? Raises: CheckoutError."""
+    if not log:
+        return False
+    oldest = log[-1]
+    for move in reflogs.of(common_dir, target.branch.ref) if target.is_tracked else ():
+        if move.commit == target.tip and move.message == "update by push":
+            # This clone pushed it, perhaps before the branch was created anew.
+            is_older = oldest.at < move.at or (oldest.at == move.at and _is_creation(log))
+            return is_older and not earlier_tips.has_gap(common_dir, ref)
+    committed_at = git.output(common_dir, "rev-list", "-1", "--no-commit-header", "--format=%ct", target.tip, "--")
+    return _is_creation(log) or oldest.at < int(committed_at)
+
+
+def _is_creation(log: Sequence[RefMove]) -> bool:
+    """Is the oldest entry the one that created the branch?"""
+    message = log[-1].message
+    return bool(reflogs.created_from(log)) or message.startswith("clone: ") or ": storing " in message
+
+
 def dropped_by_push(
-    common_dir: str, branch: Branch, main: Branch, target: Target, moves: Sequence[RefMove]
+    common_dir: str, branch: Branch, main: Branch, target: Target, moves: Sequence[RefMove], replaced: Sequence[str]
 ) -> list[BranchCommit]:
     """The commits whose work ``target`` would lose, oldest first. Raises: CheckoutError.
 
     ``moves``: as `moves_since` gives them. Without any, only the content counts.
+    ``replaced``: commits that may go, with their ancestors.
     """
-    compare = Rewrites(common_dir, main.commit, _other_branches(common_dir, target))
+    compare = Rewrites(common_dir, main.commit, [*replaced, *_other_branches(common_dir, target)])
     dropped = compare.dropped(target.tip, branch.commit, by_copying=False)
-    if not dropped or branch.commit in _continuing(common_dir, compare, target.tip, moves):
+    if not dropped or branch.commit in continuing_tips(common_dir, compare, target.tip, moves):
         return []
     return compare.dropped(target.tip, branch.commit, by_copying=True) or dropped
 
@@ -58,7 +83,7 @@ def _other_branches(common_dir: str, target: Target) -> list[str]:
     return [*(f"--exclude={pattern}" for pattern in patterns), "--remotes"]
 
 
-def _continuing(common_dir: str, compare: Rewrites, pushed: str, moves: Sequence[RefMove]) -> set[str]:
+def continuing_tips(common_dir: str, compare: Rewrites, pushed: str, moves: Sequence[RefMove]) -> set[str]:
     """The tips among ``moves`` that continue ``pushed``.
 
     One that does not is passed over. It may be half of a squash, or a mistake that a later reset has undone.
@@ -69,7 +94,7 @@ def _continuing(common_dir: str, compare: Rewrites, pushed: str, moves: Sequence
     # `first` is the pushed commit or its latest rewrite, and `last` adds unpushed commits, which may be dropped.
     first, last = pushed, moves[0].commit
     for previous, move in pairwise(moves):
-        is_amend = move.message.startswith("commit (amend)") and previous.commit in continuing
+        is_amend = move.message.startswith(AMENDS) and previous.commit in continuing
         if _contains_any(common_dir, move.commit, continuing):
             last = move.commit
         elif is_amend or _keeps_work(common_dir, compare, previous, move, first, last):

@@ -29,7 +29,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps, without_location
-from synapse_git.landing.stages import combine, remarks
+from synapse_git.landing.stages import combine, partial_reverts, remarks
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.merging import merged_branches
@@ -116,8 +116,18 @@ class PullRequest:
 
     def check_branch(self, branch: Branch) -> None:
         pushed_commits.check_replaceable(self._here, branch, self.main(), self._route, self._env)
+        partial_reverts.check(self._here, branch, self.main())
 
     def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
+        method = self._choose_method(branch, main, wanted, notes)
+        target = self._route.target
+        is_rewritten = pushed_commits.is_forced(self._here, branch.commit, target)
+        starts_at_main = method in (Method.REBASE, Method.SQUASH)
+        if is_rewritten or (starts_at_main and pushed_commits.is_forced(self._here, main.commit, target)):
+            pushed_commits.check_may_force(self._invocation.caller, branch, target, could_merge=not is_rewritten)
+        return method
+
+    def _choose_method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
         apart = branches.divergence(self._here, branch, main)
         if not apart.behind and wanted is not Method.SQUASH:
             return None

@@ -6,22 +6,22 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.routing import Route
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
-from synapse_git.landing.stages import combine
+from synapse_git.landing.stages import combine, permission
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, reflogs
+from synapse_git.repo import git, mainlines, reflogs
 from synapse_git.repo.checkout import Checkout
 
 if TYPE_CHECKING:
+    from synapse_git.client.caller import Caller
     from synapse_git.landing.destinations.rewrites import BranchCommit
 
-_MAX_REFLOG_ENTRIES = 1000
 _MAX_NAMED_COMMITS = 5
 
 
@@ -35,30 +35,54 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
     target = route.target
     if not is_forced(here, branch.commit, target):
         return
-    from synapse_git.landing.destinations import continuation, rewrites  # loads pygit2
+    from synapse_git.landing.destinations import continuation, restacking, rewrites  # loads pygit2
 
-    log = reflogs.of(here.common_dir, branch.ref)[:_MAX_REFLOG_ENTRIES]
-    moves = continuation.moves_since(here.common_dir, log, target.tip)
-    lacking = ("--cherry-pick", "--right-only", f"{branch.commit}...{target.tip}", f"^{main.commit}")
-    # Without the pushed tip in a whole reflog, the remote branch has moved on by itself, or is an earlier namesake.
-    never_had_it = not moves and bool(reflogs.created_from(log))
-    is_namesake = never_had_it and merged_branches.has_changes_of(here.common_dir, main.commit, target.tip)
-    if is_namesake:
+    common_dir = here.common_dir
+    log = reflogs.of(common_dir, branch.ref)
+    moves = continuation.moves_since(common_dir, log, target.tip)
+    replaced = restacking.replaced_commits(common_dir, branch, main, route)
+    lacking = ("--cherry-pick", "--right-only", f"{branch.commit}...{target.tip}", "--not", main.commit, *replaced)
+    is_new_branch = not moves and bool(reflogs.created_from(log))
+    if is_new_branch and merged_branches.has_changes_of(common_dir, main.commit, target.tip):
         detail = f"{_shown(target)} is an earlier branch of that name, which is merged"
         fix = f"Rename yours, then land again: git branch -m {texts.shell(branch.name)} NEW_NAME"
         raise NotLanded(Reason.REMOTE, detail, fix)
-    if by_others(here, env, *lacking, with_merges=never_had_it):
-        raise _lacks_commits(here, branch, target, rewrites.listed(here.common_dir, *lacking))
-    if dropped := continuation.dropped_by_push(here.common_dir, branch, main, target, moves):
-        if never_had_it:
-            raise _lacks_commits(here, branch, target, dropped)
+    if not moves and continuation.reaches_back(common_dir, branch.ref, log, target):
+        pull = f"git pull --rebase {texts.shell(_typed_remote(target))} {texts.shell(target.name)}"
+        raise _lacks_commits(target, rewrites.listed(common_dir, *lacking), combine.on_branch(here, branch, pull))
+    is_shared = by_others(here, env, *lacking, with_merges=is_new_branch)
+    if is_shared and any(move.message.startswith(continuation.AMENDS) for move in moves[1:]):
+        moves = []  # an amend may have taken a colleague's change out, so only the content counts
+    dropped = continuation.dropped_by_push(common_dir, branch, main, target, moves, replaced)
+    if is_shared:
+        commits = rewrites.listed(common_dir, *lacking)
+        if dropped:
+            revision = texts.shell_operand(target.short) if target.is_tracked else target.tip
+            raise _lacks_commits(target, commits, combine.on_branch(here, branch, f"git merge {revision}"))
+        detail = f"it has the changes of {_shown(target)}, but rewrites commits of somebody else: {_named(commits)}"
+        raise NotLanded(Reason.REMOTE, detail, _replacing(branch, target, env))
+    if dropped:
         detail = f"a push would remove {texts.count(len(dropped), 'commit')} from {_shown(target)}: {_named(dropped)}"
         raise NotLanded(Reason.REMOTE, detail, f"{_keeping(here, branch, route)}    {_replacing(branch, target, env)}")
 
 
-def _lacks_commits(here: Checkout, branch: Branch, target: Target, commits: Sequence[BranchCommit]) -> NotLanded:
-    revision = texts.shell_operand(target.short) if target.is_tracked else target.tip
-    command = combine.in_its_worktree(here, branch, f"git merge {revision}")
+def check_may_force(caller: Caller, branch: Branch, target: Target, *, could_merge: bool) -> None:
+    """Raises NotLanded if an agent would force a branch such as ``dev`` without the user's yes.
+
+    ``could_merge``: only the landing would rewrite it.
+    """
+    if not mainlines.is_permanent(target.name) or not agent_names.by_agent(caller.env):
+        return
+    reason = f"that would force {_shown(target)}, on which others may build"
+    if any(reason in answered for answered in pending_calls.yes_reasons(caller.hub, caller.agent)):
+        return
+    fix = pending_calls.refuse_running(caller.hub, caller.agent, permission.question("synapse-git land", reason))
+    if could_merge:
+        fix += f"    To rewrite nothing: synapse-git land --pr --merge {texts.shell_operand(branch.name)}"
+    raise NotLanded(Reason.REMOTE, f"this landing needs the user's yes: {reason}", fix)
+
+
+def _lacks_commits(target: Target, commits: Sequence[BranchCommit], command: str) -> NotLanded:
     detail = f"{_shown(target)} has commits that it lacks, and a push would overwrite them"
     if commits:
         detail += f": {_named(commits)}"
@@ -78,9 +102,14 @@ def _keeping(here: Checkout, branch: Branch, route: Route) -> str:
 def _replacing(branch: Branch, target: Target, env: Mapping[str, str]) -> str:
     if agent_names.by_agent(env):
         return "If the pushed work is meant to go, ask the user"
-    remote = re.sub(r"(?<=://)([^/:@]*):[^/]*@", r"\1@", target.remote)  # an address may contain a password
-    words = [f"--force-with-lease={target.name}:{target.tip}", remote, f"{branch.name}:{target.name}"]
+    words = [f"--force-with-lease={target.name}:{target.tip}", _typed_remote(target), f"{branch.name}:{target.name}"]
     return f"To replace the pushed work: git push {' '.join(map(texts.shell, words))}"
+
+
+def _typed_remote(target: Target) -> str:
+    """The remote's name, or its address without the password."""
+    remote = target.remote if target.is_tracked else target.url
+    return re.sub(r"(?<=://)([^/:@]*):[^/]*@", r"\1@", remote)
 
 
 def _shown(target: Target) -> str:
