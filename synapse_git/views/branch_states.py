@@ -32,7 +32,10 @@ _OPERATIONS = {
 
 
 class OnRemote(StrEnum):
-    """As last fetched. `UNKNOWN`: there is no remote, or the branch has nothing of its own."""
+    """As last fetched.
+
+    `UNKNOWN`: there is no remote, the branch has nothing of its own, or pushes leave no trace.
+    """
 
     UNKNOWN = ""
     NOT_PUSHED = "not pushed"
@@ -57,6 +60,7 @@ class BranchState(NamedTuple):
     remote: OnRemote = OnRemote.UNKNOWN
     pull_request: str = ""
     is_long_lived: bool = False
+    is_partly_taken_back: bool = False
 
     @property
     def has_landed(self) -> bool:
@@ -99,6 +103,8 @@ def read(common_dir: str) -> dict[str, BranchState]:
             # With several possible bases, it counts as merged only if all of them have it.
             results = [group.added_to(shown, branch) for group in progress[root]]
             shown = max(results, key=lambda result: (result.remote is not OnRemote.MERGED, result.ahead))
+        if shown.remote is OnRemote.NOT_PUSHED and not known_bases.mainlines.tracks_pushes(shown.branch):
+            shown = shown._replace(remote=OnRemote.UNKNOWN)
         states[root] = _with_landing(shown, landings.get(branch.name))
     return states
 
@@ -107,6 +113,7 @@ class _Progress:
     """Compares the worktrees of one base with it, here and on the remote, in few processes. Raises: CheckoutError."""
 
     def __init__(self, common_dir: str, members: Collection[Branch], base: Mainline) -> None:
+        self._common_dir = common_dir
         heads = [branch.commit for branch in members]
         self._local = merged.Graph(common_dir, heads, (base.local or base.published).commit)
         self._remote: merged.Graph | None = None
@@ -120,8 +127,10 @@ class _Progress:
                 self._unpushed = set(git.output(common_dir, "rev-list", *ahead, "--not", "--remotes", "--").split())
 
     def added_to(self, shown: BranchState, branch: Branch) -> BranchState:
-        if branch.name in self._merged:
-            return shown._replace(remote=OnRemote.MERGED)
+        if self._remote and branch.name in self._merged:
+            is_rewritten = branch.commit in self._remote.commits
+            taken_back = is_rewritten and merged.partly_taken_back(self._common_dir, branch, self._remote.base)
+            return shown._replace(remote=OnRemote.MERGED, is_partly_taken_back=bool(taken_back))
         ahead = self._local.unmerged(branch.commit)
         if self._remote:
             ahead &= self._remote.unmerged(branch.commit)

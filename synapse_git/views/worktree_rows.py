@@ -60,6 +60,8 @@ def _progress(branch: BranchState, conflicts: Sequence[str], *, breaks: bool) ->
     words = [f"{branch.ahead} ahead"] if branch.ahead else []
     if not branch.operation and (branch.remote is OnRemote.MERGED or branch.has_landed):
         done = ", ".join([*words, "merged" if branch.remote is OnRemote.MERGED else "landed"])
+        if branch.is_partly_taken_back:
+            done += ", partly taken back"
         return f"{done}; its new changes conflict with {texts.few(conflicts, 2)}" if conflicts else done
     if branch.operation:
         words.append(branch.operation)

@@ -7,7 +7,8 @@ from itertools import takewhile
 
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import reflogs
+from synapse_git.repo import bases, reflogs
+from synapse_git.repo.bases import Bases
 from synapse_git.repo.reflogs import RefMove
 
 _JUMPS = ("reset:", "checkout:", "branch:")
@@ -19,9 +20,31 @@ def having_any(common_dir: str, candidates: Collection[Branch]) -> set[str]:
         return set()
     # A branch that was created after its commits has them only in the reflog of its worktree.
     heads = branches.head_refs(common_dir)
-    logged_in = {branch.name: {branch.ref, heads.get(branch.root, branch.ref)} for branch in candidates}
-    logs = reflogs.read(common_dir, set().union(*logged_in.values()))
-    return {name for name, refs in logged_in.items() if any(_leads_to_commit(logs[ref]) for ref in refs)}
+    head_of = {branch: heads.get(branch.root, branch.ref) for branch in candidates}
+    logs = reflogs.read(common_dir, {*head_of.values(), *(branch.ref for branch in candidates)})
+    names, known = set(), None
+    for branch, head in head_of.items():
+        if _leads_to_commit(logs[branch.ref]):
+            names.add(branch.name)
+        elif _leads_to_commit(logs[head]):
+            known = known or bases.read(common_dir)
+            if not _began_on_base(known, branch, logs[branch.ref]):
+                names.add(branch.name)
+    return names
+
+
+def _began_on_base(known: Bases, branch: Branch, log: Sequence[RefMove]) -> bool:
+    """Was it created at a commit that its base had, and not reset since? Then earlier commits are not its own."""
+    if not reflogs.created_from(log) or any(move.message.startswith(_JUMPS) for move in log[:-1]):
+        return False
+    if known.origins.start(branch.ref):
+        return True
+    creation = log[-1]
+    for ref in known.of(branch.ref, branch.commit).line.refs:
+        for move in reflogs.of(known.mainlines.common_dir, ref.name):
+            if move.commit == creation.commit and move.at < creation.at:
+                return True
+    return False
 
 
 def made_on(common_dir: str, branch: Branch) -> set[str]:

@@ -91,6 +91,7 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
     ``other_bases``: for peers that may lack ``base``, the files whose line numbers are different in their base.
     ``leads_to``: the name of the branch's base, or of each that it may have. Hubs before 0.7.0 drop this and the rest.
     ``since``: for commits that peers may share, the changes after each. ``removed``: None if it is not known.
+    ``earlier_tips``: where the pushed branch was before, for peers that have not fetched since.
     """
 
     id: OutlineId
@@ -106,6 +107,7 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
     leads_to: Annotated[tuple[_Name, ...], msgspec.Meta(max_length=MAX_BASES)] = ()
     since: dict[_Commit, tuple[File, ...]] = {}
     removed: Annotated[tuple[Removed, ...], msgspec.Meta(max_length=MAX_REMOVED)] | None = None
+    earlier_tips: Annotated[tuple[_Commit, ...], msgspec.Meta(max_length=MAX_COMMITS)] = ()
 
     @property
     def left_out(self) -> int:

@@ -18,6 +18,7 @@ from synapse_git.repo import branch_refs, git
 
 _MAX_OTHER_BASES = 20
 _MAX_SHARED_COMMITS = 5
+_MAX_EARLIER_TIPS = 10
 
 
 def outlines(survey: Survey, agents: Mapping[str, Sequence[Agent]]) -> list[Outline]:
@@ -59,6 +60,7 @@ def of(survey: Survey, source: Source, agents: Sequence[Agent] = ()) -> Outline 
         leads_to=tuple(map(repo_paths.show, leads_to[: outline.MAX_BASES])),
         since=_since_shared_commits(survey, side),
         removed=survey.finder.removed(side),
+        earlier_tips=tuple(survey.earlier_tips(source)[:_MAX_EARLIER_TIPS]),
     )
     tracked = sum(not side.is_untracked(repo_paths.from_wire(file.path)) for file in files)
     return outline.within_limit(whole, tracked)

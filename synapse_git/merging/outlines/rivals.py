@@ -32,8 +32,9 @@ class Rivals:
         self._branches = branches
         self._bases = branches.bases
         self._own = own
-        self._peers = peers
-        self._peer_tips = {peer.party.branch: peer.tip for peer in peers}
+        self._reported_tips = _reported_earlier_tips(branches, peers)
+        self._peers = [peer for peer in peers if not self._is_outdated(peer)]
+        self._peer_tips = {peer.party.branch: peer.tip for peer in self._peers}
         self._sides = sides
         self._graph = graph
         self.local = cache(self._local)
@@ -43,8 +44,13 @@ class Rivals:
         return self._bases.of(source.ref, source.tip)
 
     def is_copy(self, source: Source) -> bool:
-        """Does it only show somebody else's branch? This reads a reflog, so ask only when it matters."""
-        return not source.uncommitted and self._bases.origins.is_copy(source.ref)
+        """Does it only show somebody else's branch, or an earlier tip of a pushed one?
+
+        This reads a reflog, so ask only when it matters.
+        """
+        if source.uncommitted:
+            return False
+        return self._is_earlier_tip(source.party.branch, source.tip) or self._bases.origins.is_copy(source.ref)
 
     def counts(self, source: Source, side: Side) -> bool:
         """Is ``side`` other work than ``source``, and the newest form of that work that we know?"""
@@ -58,6 +64,13 @@ class Rivals:
         originals = [self._peer_tips[name]] if name in self._peer_tips else []
         originals += [other.tip for other in self._own if other.party.branch == name and not self.is_copy(other)]
         return not originals or self._is_ahead(side.tip, originals[-1])
+
+    def _is_earlier_tip(self, branch: str, tip: str) -> bool:
+        return (branch, tip) in self._reported_tips or tip in self._branches.earlier_tips(branch)
+
+    def _is_outdated(self, peer: PeerSide) -> bool:
+        """Is it an earlier tip of a pushed branch, without uncommitted changes?"""
+        return peer.outline.since.get(peer.tip) == () and self._is_earlier_tip(peer.party.branch, peer.tip)
 
     def _local(self, line: Mainline) -> Readable:
         """This machine's sides that lead to ``line``."""
@@ -107,6 +120,17 @@ def name_on_remote(side: Side) -> str:
     if side.party.kind == "fetched":
         return side.party.branch.partition("/")[2]
     return side.party.branch
+
+
+def _reported_earlier_tips(branches: Branches, peers: Sequence[PeerSide]) -> set[tuple[str, str]]:
+    """Each branch with each earlier tip that a peer knows of it."""
+    found = set[tuple[str, str]]()
+    for peer in peers:
+        branch = peer.party.branch
+        # A peer that is behind may not know that the branch has returned to an earlier tip.
+        if peer.outline.earlier_tips and peer.tip not in branches.earlier_tips(branch):
+            found.update((branch, tip) for tip in peer.outline.earlier_tips)
+    return found
 
 
 def _cut_short(peers: Sequence[PeerSide]) -> Iterator[Gap]:

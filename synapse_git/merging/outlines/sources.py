@@ -7,7 +7,7 @@ import os
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
@@ -16,7 +16,7 @@ from synapse_git.merging import worktree_changes
 from synapse_git.merging.conflict import MAIN_ID, Party
 from synapse_git.merging.outlines.contents import on_disk
 from synapse_git.merging.outlines.sides import Source
-from synapse_git.repo import branch_refs, checkout, guard_settings, reflogs, refs, remotes
+from synapse_git.repo import branch_refs, checkout, earlier_tips, guard_settings, reflogs, refs, remotes
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import Ref
 from synapse_git.repo.checkout import Checkout
@@ -57,6 +57,7 @@ class Branches:
         self.fetched: list[Source] = []
         self.pushed_commits = {ref.commit for ref in lines.refs.values() if ref.name.startswith(branch_refs.FETCHED)}
         self.target = cache(self._target)
+        self.earlier_tips = cache(partial(earlier_tips.of_pushed, lines))
         self._lines = lines
         self._by_pr = by_pr
         for ref in sorted(lines.refs.values(), key=lambda ref: -ref.committed_at)[:MAX_BRANCHES]:

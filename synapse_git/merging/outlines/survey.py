@@ -127,6 +127,10 @@ class Survey:
     def is_copy(self, source: Source) -> bool:
         return not self._is_named(source.party) and self._known()[1].is_copy(source)
 
+    def earlier_tips(self, source: Source) -> list[str]:
+        """Where the pushed copy of its branch was before, newest first."""
+        return self._known()[0].earlier_tips(source.party.branch)
+
     def pushed_commits(self) -> set[str]:
         """The tips of all fetched branches."""
         return self._known()[0].pushed_commits

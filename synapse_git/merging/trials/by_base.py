@@ -10,7 +10,7 @@ import msgspec
 from synapse_git.merging.conflict import Conflict, Gap, Party
 from synapse_git.merging.trials import breaks, search, sides
 from synapse_git.merging.trials.sides import Side
-from synapse_git.repo import remotes
+from synapse_git.repo import earlier_tips, remotes
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainline
@@ -32,11 +32,15 @@ def target(here: Checkout, known: Bases, line: Mainline) -> Side:
 
 
 def without_copies(known: Bases, given: Sequence[Side], is_named: Callable[[Side], bool]) -> list[Side]:
-    """Leave out the branches that only show somebody else's. Raises: CheckoutError."""
+    """Leave out the branches that only show somebody else's, or an earlier pushed tip. Raises: CheckoutError."""
     doubtful = [side for side in given if not side.changes and not is_named(side) and known.mainlines.remotes]
     known.origins.preload([side.ref for side in doubtful])
-    copies = {side.ref for side in doubtful if known.origins.is_copy(side.ref)}
+    copies = {side.ref for side in doubtful if known.origins.is_copy(side.ref) or _is_earlier_tip(known, side)}
     return [side for side in given if side.changes or side.ref not in copies]
+
+
+def _is_earlier_tip(known: Bases, side: Side) -> bool:
+    return side.tip in earlier_tips.of_pushed(known.mainlines, known.mainlines.name_of(side.ref))
 
 
 def find(
