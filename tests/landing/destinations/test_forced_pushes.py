@@ -187,3 +187,63 @@ def test_a_fetch_touches_no_ref_that_only_begins_with_the_same_name(project, rem
     tracked = project.at("origin/one-old origin/one-more origin/main-old")
     assert remote.land("one", "--merge")["status"] == "pushed"
     assert project.at("origin/one-old origin/one-more origin/main-old") == tracked
+
+
+@pytest.mark.parametrize("before", ["true", "git switch -qc new; git branch -M one"])
+def test_a_tip_that_the_branch_never_had_is_not_forced_and_the_printed_pull_keeps_it(project, remote, one, before):
+    clone = f"git clone -q -b one {remote.root} ../second; cd ../second"
+    project.sh(f"{clone}; git rm -q two.txt; git commit -q --amend --no-edit; git push -qf")
+    project.sh(f"{before}; echo >more.txt; git add .; git commit -qm more", one)
+    fix = remote.land("one")["fix"]
+    assert "git pull --rebase" in fix
+    project.sh(fix.partition(": ")[2])
+    assert project.files("one") == {"long.txt", "three.txt", "more.txt"}
+
+
+def test_the_net_change_counts_once_the_pushed_tip_has_expired_from_the_reflog(project, remote, one):
+    project.sh("git commit -q --amend -m other; git reflog delete one@{1}", one)
+    assert remote.land("one")["status"] == "pushed"
+
+
+@pytest.mark.parametrize(
+    ("on_lower", "left_out", "status"),
+    [
+        ("echo final >three.txt; git commit -qa --amend -m final", "HEAD~2", "pushed"),
+        ("echo final >three.txt; git commit -qa --amend -m final", "HEAD~1", "failed"),
+        ("git reset -q --hard HEAD^", "HEAD~2", "failed"),
+    ],
+)
+def test_a_restacked_branch_may_drop_only_what_its_base_has_replaced(project, remote, one, on_lower, left_out, status):
+    commits = "for name in a b; do echo $name >$name; git add .; git commit -qm $name; done"
+    project.sh(f"git switch -qc upper one; {commits}; git push -qu origin upper")
+    remote.colleague(f"{on_lower}; git push -qf", "one")
+    project.sh(f"git fetch -q; git rebase -q --onto origin/one {left_out}")
+    assert remote.land("upper", "--into", "one")["status"] == status
+
+
+def test_a_squash_with_a_colleague_s_commit_gets_the_push_and_one_without_it_the_merge(project, remote, one):
+    remote.colleague("echo >theirs.txt", "one")
+    project.sh("git pull -q; git reset -q --soft main; git commit -qm all", one)
+    assert "git push" in remote.land("one")["fix"]
+    project.sh("git rm -q theirs.txt; git commit -q --amend --no-edit", one)
+    assert "git merge origin/one" in remote.land("one")["fix"]
+
+
+def test_a_fixup_by_git_history_is_an_amend(project, remote, one):
+    fixed = "$(git commit-tree -p HEAD^ -m three $(git write-tree))"
+    project.sh(f"echo x >three.txt; git add .; git update-ref -m 'fixup: updating HEAD' HEAD {fixed}", one)
+    assert remote.land("one")["status"] == "pushed"
+
+
+def test_an_agent_forces_dev_only_after_a_yes(project, remote):
+    root = project.branch("dev")
+    project.sh("git push -qu origin dev; synapse-git agents install claude --user")
+    remote.colleague("echo >theirs.txt")
+    pushed = project.at("dev")
+    agent = SimulatedAgent.started(project.box, root, route=OwnProcess, batches=False)
+    assert "needs the user's yes" in agent.run("synapse-git land --pr", check=False).result.text
+    assert remote.branches()["dev"] == project.at("dev") == pushed
+    project.sh("synapse-git allow --yes")
+    agent.run("synapse-git land --pr")
+    agent.exit()
+    assert remote.branches()["dev"] == project.at("dev") != pushed

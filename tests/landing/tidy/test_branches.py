@@ -19,3 +19,24 @@ def test_only_merged_branches_go_and_their_commits_are_printed(project, remote):
     assert left() == before
     assert f"removed squashed (was {tip[:10]})" in project.sh("synapse-git tidy --branches")
     assert left() == ["alias", "bookmark", "continued", "main", "open", "release/1.x"]
+
+
+def test_permanent_and_listed_branches_stay_and_all_do_while_a_list_is_unreadable(project, remote):
+    names = ["customer", "dev", "release/spring", "topic"]
+    for name in names:
+        project.sh(f"git push -q origin main:{name}; git branch -qt {name} origin/{name}")
+    remote.colleague("""printf '[land]\\nbases = ["customer"\\n' >.synapse.toml""")
+    assert "origin/main:.synapse.toml cannot be read" in project.sh("synapse-git tidy --branches")
+    remote.colleague("echo ] >>.synapse.toml")
+    assert "removed topic" in project.sh("synapse-git tidy --branches")
+    assert project.sh("git branch --format='%(refname:short)'").split() == ["customer", "dev", "main", "release/spring"]
+
+
+def test_a_renamed_default_branch_is_followed(project, remote):
+    project.branch("one")
+    project.sh("git push -q origin one")
+    remote.sh("git branch -m main stem")
+    remote.colleague("git merge -q --squash origin/one", "stem")
+    assert "removed one" in project.sh("synapse-git tidy --branches")
+    project.branch("two")
+    assert remote.land("two")["into"] == "origin/stem"

@@ -297,3 +297,12 @@ def test_a_file_that_main_has_renamed_between_two_bases_is_compared(clones, chan
     assert [*ours.conflicts().get("origin/theirs", {}).values()] == kinds
     assert [*theirs.conflicts().get("origin/ours", {}).values()] == kinds
     assert ours.merges_with(theirs) == (not kinds)
+
+
+def test_an_earlier_pushed_tip_is_no_side_on_either_machine_until_it_is_edited(clones):
+    ours, theirs = clones
+    theirs.sh("put 'line 5' draft; save; git push -qu origin HEAD")
+    ours.sh("git fetch -q; git switch -q theirs; put draft final; save --amend; git push -qf")
+    assert ours.conflicts(theirs.report()) == theirs.conflicts(ours.report()) == {}
+    theirs.sh("put draft other")
+    assert ours.conflicts(theirs.report()) == {"theirs": {"text": "changed"}}
