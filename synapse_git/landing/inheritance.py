@@ -14,6 +14,7 @@ from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import checks, combine, permission
 from synapse_git.merging import inherited_commits
 from synapse_git.merging.inherited_commits import UnmergedCommit
+from synapse_git.repo import mainlines
 from synapse_git.repo.checkout import Checkout
 
 
@@ -22,6 +23,19 @@ def checked_commits(invocation: Invocation, branch: Branch, main: Branch) -> lis
     commits = branches.unmerged(invocation.checkout, branch, main)
     _check_dropped(invocation, branch, main, commits)
     return commits
+
+
+def check_merge(invocation: Invocation, branch: Branch, main: Branch) -> None:
+    """Raises NotLanded if a merge would bring back the history that a long-lived base has rewritten.
+
+    A rebase leaves those commits out. They may add a purged file and delete it again.
+    """
+    common_dir = invocation.checkout.common_dir
+    if mainlines.read(common_dir).of_ref(main.ref):
+        commits = inherited_commits.unmerged(
+            common_dir, branch.ref, branch.commit, main.ref, main.commit, with_rewritten=True
+        )
+        _check_dropped(invocation, branch, main, commits)
 
 
 def check_approved(invocation: Invocation, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
@@ -77,10 +91,15 @@ def _way_without(
     for commit in reversed(commits):
         if commit.id in below:
             below.update(commit.parents)
-    cut_off = {commit.id for commit in commits if commit.id in below}
-    if cut_off == {commit.id for commit in unwanted}:
+    cut_off = [commit for commit in commits if commit.id in below]
+    wanted = set(cut_off).difference(unwanted)
+    onto = main.name
+    if wanted and all(commit.is_of_base for commit in wanted) and not unwanted[0].dropped_by:
+        (onto,) = inherited_commits.by_source([*wanted])  # the local main keeps those
+        wanted = set()
+    if not wanted and set(cut_off).issuperset(unwanted):
         advice = "To leave that out"
-        command = f"git rebase --onto {texts.shell(main.name)} {unwanted[-1].id[:12]}"
+        command = f"git rebase --onto {texts.shell(onto)} {unwanted[-1].id[:12]}"
     else:  # no single cut separates them from the branch's own
         advice = "To leave that out, drop it in"
         command = f"git rebase -i {texts.shell_operand(main.name)}"

@@ -46,13 +46,18 @@ class UnmergedCommit(NamedTuple):
         return f'{self.id[:7]} "{texts.said(self.subject, most=72)}"'
 
 
-def unmerged(common_dir: str, ref: str, tip: str, base_ref: str, base: str) -> list[UnmergedCommit]:
+def unmerged(
+    common_dir: str, ref: str, tip: str, base_ref: str, base: str, *, with_rewritten: bool = False
+) -> list[UnmergedCommit]:
     """List the commits of the branch ``ref`` at ``tip`` that ``base_ref`` at ``base`` lacks.
 
     The oldest comes first. Refs are full names, or `reflogs.head_ref` for a detached worktree.
+    ``with_rewritten``: also list those whose changes the base has in other commits.
+
     Raises: CheckoutError.
     """
-    last = merged_branches.merged_part(common_dir, tip, base).last
+    part = merged_branches.merged_part(common_dir, tip, base)
+    last = part.base if with_rewritten else part.last
     if last in ("", tip):
         return []
     commits = _listed(common_dir, tip, f"^{base}", f"^{last}")
@@ -103,10 +108,14 @@ class _Search:
         self._starts = starts
         self._base = base
         self._ids = {commit.id for commit in commits}
-        self._made = set()
-        if starts.made:
-            self._made = {commit.identity for commit in _listed(common_dir, "--no-walk", *starts.made)}
-        self._open = [commit for commit in commits if commit.id not in starts.made]
+        # A rebase has given these other ids.
+        replaced = starts.made - self._ids
+        originals = _listed(common_dir, "--no-walk", *replaced) if replaced else []
+        made = {commit.identity for commit in originals}
+        self._open = []
+        for commit in commits:
+            if commit.id not in starts.made and commit.identity not in made:
+                self._open.append(commit)
         self._unmerged_by_tip: dict[str, list[UnmergedCommit]] = {base: []}
 
     def sources(self, other_side: Ref | None) -> dict[str, Ref]:
@@ -154,7 +163,7 @@ class _Search:
     def _ours(self, theirs: Sequence[UnmergedCommit]) -> set[str]:
         """The ids of the open commits that are among ``theirs``, also after a rebase of either side."""
         ids = {commit.id for commit in theirs}
-        copied = {commit.identity for commit in theirs if commit.id not in self._ids} - self._made
+        copied = {commit.identity for commit in theirs if commit.id not in self._ids}
         return {commit.id for commit in self._open if commit.id in ids or commit.identity in copied}
 
     def _unmerged(self, tip: str) -> list[UnmergedCommit]:

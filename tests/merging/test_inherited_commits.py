@@ -1,0 +1,70 @@
+"""Which of a branch's unmerged commits are inherited, and from where."""
+
+import pytest
+
+from synapse_git.merging import inherited_commits
+
+_SETUP = """
+save() { echo "$1" >"$1.txt"; git add .; git commit -qm "$1"; }
+move_main() { git switch -q main; save later; git switch -q -; }
+git clone -q --bare . ../o.git; git remote add origin "$PWD/../o.git"; git fetch -q
+git switch -qc feature; save half
+"""
+_CLONE = "git push -q origin --all; git clone -q ../o.git ../clone; cd ../clone"
+
+
+def unmerged(box, script):
+    """Those of the branch on which ``script`` ends, by subject."""
+    where = "git rev-parse --path-format=absolute --git-common-dir HEAD main"
+    ref = "git symbolic-ref -q HEAD || echo worktrees/w/HEAD"
+    printed = box.done("sh", "-ec", f"{_SETUP}{script}; save mine; {where}; {ref}", cwd=box.init("shop"))
+    common_dir, tip, main, ref = printed.splitlines()[-4:]
+    commits = inherited_commits.unmerged(common_dir, ref, tip, "refs/heads/main", main)
+    return {commit.subject: commit for commit in commits}
+
+
+@pytest.mark.parametrize(
+    ("script", "source"),
+    [
+        ("git switch -qc fix", "feature"),
+        ("git worktree add -q ../w; cd ../w", "feature"),
+        ("git worktree add -q --detach ../w; cd ../w", "feature"),
+        ("git worktree add -q --detach ../w; cd ../w; save early; git switch -qc fix", "feature"),
+        ("git switch -qc fix main; save early; git rebase -q feature", "feature"),
+        ("git switch -qc fix main; git rebase -q feature", "feature"),
+        ("git switch -qc fix main; git reset -q --hard feature", "feature"),
+        ("git branch -c fix; git switch -q fix", "feature"),
+        ("git switch -qc fix; move_main; git rebase -q main", "feature"),
+        ("git branch fix; move_main; git rebase -q main; git switch -q fix", "feature"),
+        ("git switch -qc fix; git branch -m feature cart", "cart"),
+        (f"{_CLONE}; git switch -qc fix origin/feature", "origin/feature"),
+        (f"{_CLONE}; git switch -qc fix; git pull -q --rebase origin feature", "origin/feature"),
+        ("git branch backup; git push -q origin feature feature:copy", None),
+        ("git branch backup; git reset -q --hard main; git reset -q --hard backup", None),
+        ("git branch sibling; git switch -qc fix; git branch -qD feature", None),
+        ("git switch -qc fix; git branch -f feature main", None),
+        ("git switch -qc fix main; git merge -q feature", None),
+        ("git switch -qc fix main; save early; git cherry-pick feature", None),
+        ("git switch -qc fix; git reflog expire --expire=all --all", None),
+        (f"git branch upper; {_CLONE}; git switch -q feature", None),
+    ],
+)
+def test_a_commit_is_inherited_only_from_a_start_that_still_has_it(box, script, source):
+    commits = unmerged(box, script)
+    half = commits.pop("half")
+    assert (half.source and half.source.short) == source
+    assert not any(commit.source for commit in commits.values())
+
+
+@pytest.mark.parametrize(
+    ("script", "dropped_by"),
+    [
+        ("git push -q origin HEAD:main; git switch -qc fix", "origin/main"),
+        ("git push -q origin HEAD:main; git switch -qc fix; move_main; git rebase -q main", "origin/main"),
+        (f"git branch -f main; {_CLONE}; git switch -qc fix; git branch -f main main~", "origin/main"),
+        ("git push -q origin HEAD:main", ""),
+        ("move_main; git rebase -q main; git push -q origin HEAD:main", ""),
+    ],
+)
+def test_a_commit_counts_as_dropped_unless_it_was_made_on_the_branch(box, script, dropped_by):
+    assert unmerged(box, f"{script}; git push -qf origin main")["half"].dropped_by == dropped_by
