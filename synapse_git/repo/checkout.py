@@ -15,6 +15,7 @@ from synapse_git.repo import checkout_ids, git, git_config, refs
 from synapse_git.repo.settings import NAMESPACE, boolean
 
 _LONGEST = 8192
+_LANDING = "synapse.land."
 
 _FindId = Callable[[str, str], str]
 
@@ -96,7 +97,8 @@ class Checkout:
 
     ``root``: its top directory; ``git_dir``, ``common_dir``: absolute; ``prefix``: where ``root`` lies in the tree
     that its paths belong to ('' or ``lib``); ``outer``: the checkout that tree is of (itself unless a submodule);
-    ``settings``: Git's configuration of ``outer``, lower-case keys, as far as it concerns us.
+    ``settings``: Git's configuration of ``outer``, lower-case keys, as far as it concerns us. A submodule
+    has its own for landing.
     """
 
     __slots__ = ("_known_ids", "common_dir", "git_dir", "outer", "prefix", "root", "settings")
@@ -119,8 +121,15 @@ class Checkout:
         inner = os.path.relpath(os.path.realpath(self.root), os.path.realpath(superproject.root))
         self.prefix = _join(superproject.prefix, _as_git(inner))
         self.outer = superproject.outer
-        self.settings = superproject.settings
+        self.take_outer_settings(self.settings)
         return self
+
+    def take_outer_settings(self, own: Mapping[str, str]) -> None:
+        """Give a submodule the settings of ``outer``, except those for landing, which come from ``own``."""
+        self.settings = {key: value for key, value in own.items() if key.startswith(_LANDING)}
+        for key, value in self.outer.settings.items():
+            if not key.startswith(_LANDING):
+                self.settings[key] = value
 
     def tree(self, *, create: bool = False) -> str:
         """``wt:<id>``, or '' where no claim was ever made. ``create``: make the id (never in a query)."""

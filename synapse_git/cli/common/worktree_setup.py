@@ -74,7 +74,9 @@ def restore_guard(context: Context, here: Checkout) -> None:
         try:
             install.install(here.outer.root, context.env)
             # Installing may have changed core.hooksPath.
-            here.settings = here.outer.settings = git_config.read(here.outer.root, context.env).settings
+            here.outer.settings = git_config.read(here.outer.root, context.env).settings
+            if here.outer is not here:
+                here.take_outer_settings(here.settings)
             output.message(f"note: {displaced}. It is back now")
         except SynapseError as error:
             output.message(f"note: {displaced}, and cannot be put back: {error}")

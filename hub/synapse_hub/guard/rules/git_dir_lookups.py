@@ -32,12 +32,33 @@ def changed(scene: Scene, paths: Sequence[str], *, removes: bool) -> Iterator[Fa
     """``paths``: absolute; they are written, or removed with all that is in them."""
     for path in unlinked(paths) if removes else resolved(paths):
         top, found, rest = f"{path}/".partition("/.git/")
+        if found and (root := _worktree_in_git_dir(path, f"{top}/.git")):
+            inner, found, rest = f"{path}/".removeprefix(root).partition("/.git/")
+            top = root + inner
         if removes and not os.path.lexists(path):
             continue
         if found and (here := scene.checkout(top)) and here.root == top:
             yield from _in_git_dir(scene, here, path, rest.split("/")[:-1], removes=removes)
         elif removes and scene.home and not repo_paths.covers(path, scene.home.root):
             yield from agent_hooks(scene.home, [path])
+
+
+def _worktree_in_git_dir(path: str, outer_git_dir: str) -> str:
+    """The root of the registered worktree below ``outer_git_dir`` that has ``path``; '' for none."""
+    root = checkout.root_around(os.path.dirname(path))
+    if not root or not root.startswith(f"{outer_git_dir}/"):
+        return ""
+    git_dir = checkout.at(root)
+    common_dir = os.path.realpath(checkout.shared(git_dir))
+    if repo_paths.covers(root, common_dir):
+        return ""
+    for store in (outer_git_dir, common_dir):
+        if any(repo_paths.covers(f"{store}/{name}", root) for name in (*_VITAL, "worktrees")):
+            return ""
+    with suppress(OSError):
+        if os.path.samefile(checkout.linked(git_dir), root):
+            return root
+    return ""
 
 
 def unlinked(paths: Sequence[str]) -> list[str]:

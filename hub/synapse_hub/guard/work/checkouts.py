@@ -44,7 +44,9 @@ class Checkouts:
 
     def _with_settings(self, here: Checkout, settings: dict[str, str]) -> Checkout:
         outer = here.outer
-        outer.settings = here.settings = settings
+        outer.settings = settings
+        if here is not outer:
+            here.take_outer_settings(git_settings.of(here))
         bound = checkout_ids.read(outer.common_dir)
         if bound and bound.hub_id != self._hub.hub_id:
             raise AnotherHub(
