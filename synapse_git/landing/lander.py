@@ -17,7 +17,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages import claims, combine, remarks, submodules
+from synapse_git.landing.stages import claims, combine, dependencies, remarks, submodules
 from synapse_git.landing.stages.checks import check_finished
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate, Destination, Destinations
@@ -144,8 +144,13 @@ class Lander:
 
     def _explain_red_tests(self, failure: NotLanded, branch: Branch, main: Branch, outcome: Outcome) -> None:
         """In a worktree without its environment, the tests fail on any commit. So main is blamed only after that."""
+        outdated = dependencies.advice(self._invocation, branch, main)
         if advice := outcome.root and missing.advice(outcome.root, self._invocation.caller.env):
             failure.fix = f"This may be because {advice}"
+            if outdated:
+                failure.fix += f"    Also, {outdated}"
+        elif outdated:
+            failure.fix = outdated
         elif self._tester.is_red_alone(branch, main, outcome.notes):
             outcome.notes.append(f"{main.shown} itself is red: the tests fail without this branch too")
             failure.fix = f"Fix {main.shown} or {settings.LAND_TEST.key} first, then land again"
@@ -168,6 +173,8 @@ class Lander:
         if part.is_reverted:
             outcome.notes.append(f"{main.shown} had reverted changes of this branch. They are included again")
         method = destination.method(branch, main, self._method, outcome.notes)
+        if part.is_rewritten and method in (Method.MERGE, Method.MERGE_MAIN):
+            inheritance.check_merge(self._invocation, branch, main)
         if not branch.is_checked_out_at(branch.commit):
             raise NotLanded(Reason.BUSY, "it has changed meanwhile", "Land again")
         return method

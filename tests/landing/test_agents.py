@@ -71,6 +71,42 @@ def test_an_allowed_agent_lands_without_a_refusal_or_a_loss_and_the_agent_on_mai
     assert project.status() == "## main\n M src/b.py"
 
 
+@pytest.mark.parametrize("line", ["synapse-git land", "synapse-git land --pr", "sh ship.sh"])
+def test_inherited_commits_need_one_yes(project, remote, line):
+    project.branch("feature", "echo 'synapse-git land' >ship.sh")
+    project.sh("git worktree add -q ../typo -b typo feature")
+    project.tests("true")
+    with session(project, project.root.with_name("typo")) as agent:
+        refused = agent.run(line, check=False)
+        assert "would bring along commits of feature" in (refused.refusal or refused.result.text)
+        assert not project.tested()
+        project.box.done("synapse-git", "allow", cwd=project.root)
+        assert agent.run(line).status == 0
+
+
+def test_commits_of_the_local_main_need_a_yes_only_on_their_way_into_a_release(project, remote):
+    project.sh("git push -q origin main:1.x")
+    project.commit("echo m >m.txt")
+    with session(project, project.branch("fix")) as agent:
+        assert agent.run("synapse-git land --pr").status == 0
+        refused = agent.run("synapse-git land --pr --into 1.x", check=False)
+        assert "would bring along commits of main" in (refused.refusal or refused.result.text)
+
+
+def test_a_submodule_lands_by_its_own_settings_from_a_worktree_in_its_git_dir(project):
+    project.sh("git clone -q . ../lib; git -c protocol.file.allow=always submodule add -q ../lib lib")
+    project.sh("git commit -qm lib; git config synapse.land.test true; git config synapse.land.by pr")
+    lib, store = project.root / "lib", project.root / ".git/modules/lib"
+    project.sh(f"synapse-git install; git config synapse.land.test false; git worktree add -q {store}/w/fix", lib)
+    with session(project, store / "w/fix") as agent:
+        agent.append("src/a.py", "fix")
+        agent.run("git commit -qam fix")
+        for path in (store / "objects", store / "worktrees/fix", store / "w/fix/.git"):
+            assert "would damage" in agent.run(f"rm -rf {path}", check=False).refusal
+    outcome = project.outcome("fix", cwd=lib)
+    assert (outcome["reason"], outcome["into"]) == ("tests", "main")
+
+
 def test_an_agent_lands_from_a_script_only_after_a_yes(project):
     one = project.branch("one", "echo 'synapse-git land' >ship.sh")
     before = project.at("main")

@@ -7,6 +7,7 @@ import shutil
 import signal
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 import click
 
@@ -18,17 +19,28 @@ from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees import options
 from synapse_git.isolation.files import differences
-from synapse_git.isolation.prepare import missing, project_step
+from synapse_git.isolation.prepare import missing, prepared_state, project_step
 from synapse_git.isolation.prepare.preparation import Preparation
-from synapse_git.isolation.split import location
+from synapse_git.isolation.split import location, start_point
 from synapse_git.isolation.split.new_worktree import NewWorktree
-from synapse_git.repo import git, mainlines, remotes, settings
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.repo import git, mainlines, remotes, settings, unseen_worktrees
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainlines
 from synapse_git.repo.settings import PREPARE_RUN
 
-_NOTHING_LEFT = "The branch and its worktree were removed again"
+_NOTHING_LEFT = "A branch or worktree that this run had made was removed again"
+
+
+class _Ready(NamedTuple):
+    """A prepared worktree at ``commit``. ``env``: the variables for a command in it."""
+
+    root: str
+    commit: str
+    env: Mapping[str, str]
+    notes: list[str]
 
 
 @command()
@@ -36,14 +48,17 @@ _NOTHING_LEFT = "The branch and its worktree were removed again"
 @click.argument("words", nargs=-1, metavar="[-- COMMAND]", type=click.UNPROCESSED)
 @options.start
 @options.at
-def new(context: Context, branch: str, words: tuple[str, ...], start: str | None, at: str | None) -> None:
+@click.option("--reuse", is_flag=True, help="Use the branch and its worktree if they exist.")
+def new(context: Context, branch: str, words: tuple[str, ...], start: str | None, at: str | None, reuse: bool) -> None:
     """Start a branch in a worktree of its own, ready to run.
 
-    The worktree is beside this checkout, and gets its environment as with `prepare`. Uncommitted changes stay here.
-    COMMAND runs there, and its exit status is returned. Without one, the path is printed.
+    The branch begins at HEAD. The worktree is beside this checkout, and gets its environment as with `prepare`.
+    Uncommitted changes stay here. COMMAND runs at the worktree's top, and its exit status is returned.
+    Without one, the path is printed.
 
     \b
       synapse-git new fix -- claude          # an agent for the task
+      synapse-git new fix --reuse -- claude  # back into its worktree
       synapse-git new fix --from origin/1.x  # for a release branch
       cd "$(synapse-git new fix)"            # work there yourself
     """
@@ -52,42 +67,98 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
         raise CheckoutError("new does not work in a submodule. Run it in the superproject")
     if words and "/" not in words[0] and not shutil.which(words[0], path=context.env.get("PATH")):
         raise UsageError(f"{texts.said(words[0])} is not on PATH, so nothing was made")
-    lines = mainlines.read(here.common_dir)
-    start = _start_point(here, lines, branch, start or "")
-    worktree = NewWorktree(here, branch, start=start, at=options.directory(context, at))
-    worktree.check_branch()
-    commit = worktree.first_commit()
-    try:
-        with interruptible():
-            root, preparation = _make(context, worktree, commit)
-        if _is_tracked_from(here, lines, start):
-            worktree.track(start)
-        notes = preparation.finish()
-        _run_step(root, preparation)
-        if words and not shutil.which(os.path.join(root, words[0])) and "/" in words[0]:
-            raise UsageError(f"{texts.said(words[0])} is no program in the new worktree. {_NOTHING_LEFT}")
-    except BaseException:
-        with uninterrupted(), suppress(SynapseError, OSError):
-            worktree.roll_back()
-        raise
-    notes += filter(None, [location.exclude(here, root)])
+    existing = branches.read(here).get(branch)
+    if existing and not reuse:
+        raise UsageError(f"the branch {texts.said(branch)} already exists. Choose another name, or add --reuse")
+    place, along = options.directory(context, at), ""
+    if existing:
+        root, commit, env, notes = _reuse(context, existing, place, words)
+        if start:
+            notes.append("the branch exists, so --from had no effect")
+    else:
+        lines = mainlines.read(here.common_dir)
+        start = _start_point(here, lines, branch, start or "", reuse=reuse)
+        worktree = NewWorktree(here, branch, start=start, at=place)
+        worktree.check_branch()
+        upstream = start if _is_tracked_from(here, lines, start) else ""
+        root, commit, env, notes = _prepare(context, worktree, words, upstream=upstream)
+        if not start:
+            along = start_point.commits_along(root, "new")
+    on_start = [*filter(None, [along, _subdirectory_note(context, root)])]
+    notes += on_start
     if context.json:
         output.structure({"branch": branch, "worktree": repo_paths.to_wire(root), "commit": commit, "notes": notes})
     else:
         output.message(f"{texts.said(branch)} is at {commit[:10]}, in {repo_paths.show(root)}")
-        for note in notes:
-            output.message(f"note: {note}")
+    for note in on_start if context.json else notes:
+        output.message(f"note: {note}")
     if words:
-        _become(words, root, preparation.command_env())
+        _become(words, root, env)
     elif not context.json:
         output.result(root)
 
 
-def _start_point(here: Checkout, lines: Mainlines, branch: str, start: str) -> str:
+def _reuse(context: Context, branch: Branch, place: str, words: Sequence[str]) -> _Ready:
+    """Prepare the worktree of an existing branch, or make one at ``place``. Raises: SynapseError."""
+    here = context.checkout
+    if not branch.root:
+        return _prepare(context, NewWorktree(here, branch.name, at=place), words)
+    root = os.path.realpath(branch.root)
+    if not os.path.lexists(f"{root}/.git"):
+        advice = unseen_worktrees.advice(here.common_dir, branch.root)
+        raise CheckoutError(f"the worktree of {branch.shown} is not at {repo_paths.show(root)}. {advice}")
+    worktree = NewWorktree(here, branch.name, at=root)
+    if worktree.is_unfinished_at(root):
+        ready = _prepare(context, worktree, words)
+    elif missing.original_of(root, context.env) in ("", root):  # there is nothing to copy from
+        ready = _Ready(root, branch.commit, context.env, [])
+    else:
+        ready = _prepare(context, worktree, words, root=root)
+    if place not in ("", root):
+        ready.notes.append("the worktree exists, so --at had no effect")
+    return ready
+
+
+def _prepare(
+    context: Context, worktree: NewWorktree, words: Sequence[str], *, upstream: str = "", root: str = ""
+) -> _Ready:
+    """Make the worktree unless it is at ``root``, and prepare it. A failure removes only what was made."""
+    commit = worktree.first_commit()
+    try:
+        with interruptible():
+            root, preparation = _make(context, worktree, commit, root)
+        if upstream:
+            worktree.track(upstream)
+        notes = preparation.finish()
+        _run_step(root, preparation)
+        if words and not shutil.which(os.path.join(root, words[0])) and "/" in words[0]:
+            raise UsageError(f"{texts.said(words[0])} is no program in the worktree. {_NOTHING_LEFT}")
+    except BaseException:
+        with uninterrupted(), suppress(SynapseError, OSError):
+            worktree.roll_back()
+        raise
+    notes += filter(None, [location.exclude(context.checkout, root)])
+    return _Ready(root, commit, preparation.command_env(), notes)
+
+
+def _subdirectory_note(context: Context, root: str) -> str:
+    """Say where the worktree has the directory in which this was typed; '' at the checkout's top."""
+    inner = os.path.relpath(os.path.realpath(context.directory), os.path.realpath(context.checkout.root))
+    if inner == ".":
+        return ""
+    there = os.path.join(root, inner)
+    if not os.path.isdir(there):
+        return f"this starts at the top of the worktree, which has no {repo_paths.show(inner)}"
+    return f"this starts at the top of the worktree. To work in {repo_paths.show(inner)}: cd {texts.shell(there)}"
+
+
+def _start_point(here: Checkout, lines: Mainlines, branch: str, start: str, *, reuse: bool) -> str:
     """``--from``, in which the name of a branch that only the remote has means that one. Raises: UsageError."""
     if lines.remote_branch(FETCHED + branch):
         raise UsageError(f"{texts.said(branch)} would look like a remote's branch. To start there, use --from")
-    namesakes = _fetched(lines, branch) if not start and LOCAL + branch not in lines.refs else []
+    namesakes = [] if start else _fetched(lines, branch)
+    if reuse and len(namesakes) == 1:
+        return namesakes[0]
     if namesakes:
         way = f"synapse-git new {texts.shell_operand(branch)} --from {texts.shell(namesakes[0])}"
         raise UsageError(f"{texts.said(namesakes[0])} exists. Choose another name, or go on with it: {way}")
@@ -110,10 +181,10 @@ def _is_tracked_from(here: Checkout, lines: Mainlines, start: str) -> bool:
     return settings.boolean(remotes.setting(here.root, "branch.autoSetupMerge") or "true") is not False
 
 
-def _make(context: Context, worktree: NewWorktree, commit: str) -> tuple[str, Preparation]:
+def _make(context: Context, worktree: NewWorktree, commit: str, root: str) -> tuple[str, Preparation]:
     """Returns the worktree's root. Raises: SynapseError."""
     try:
-        root = worktree.make(commit)
+        root = root or worktree.make(commit)
         original = missing.original_of(root, context.env)
         if original in ("", root):  # a bare repository has no main checkout
             original = os.path.realpath(context.checkout.root)
@@ -131,7 +202,7 @@ def _make(context: Context, worktree: NewWorktree, commit: str) -> tuple[str, Pr
 def _run_step(root: str, preparation: Preparation) -> None:
     """Raises: CheckoutError, KeyboardInterrupt."""
     step = project_step.command(root)
-    if not step:
+    if not step or prepared_state.has_run(root, step):
         return
     output.message(f"Running {PREPARE_RUN.key}: {texts.said(step)}")
     try:

@@ -75,7 +75,10 @@ def split(context: Context, branch: str, writer: str | None, start: str | None, 
         except location.NotWritable as error:
             retry = _command(context, request, location.inside(here, branch))
             raise CheckoutError(f"{error}. Nothing was moved.\nChoose another place, such as:  {retry}") from None
-    context.answer(_document(request, outcome), _text(branch, outcome))
+    if outcome.along:
+        output.message(f"note: {outcome.along}")
+    directory = location.same_directory(here, context.directory, outcome.root)
+    context.answer(_document(request, outcome), _text(branch, outcome, directory))
     return EXIT_REFUSED if outcome.left else 0
 
 
@@ -111,18 +114,18 @@ def _document(request: Request, outcome: Outcome) -> dict[str, object]:
         "branch": request.branch,
         "worktree": to_wire(outcome.root),
         "writer": request.writer,
-        "notes": outcome.notes,
+        "notes": [*outcome.notes, *filter(None, [outcome.along])],
         "moved": repo_paths.paths_to_wire(outcome.moved),
         "left": repo_paths.paths_to_wire(outcome.left),
     }
 
 
-def _text(branch: str, outcome: Outcome) -> str:
+def _text(branch: str, outcome: Outcome, directory: str) -> str:
     place = f"the worktree of the branch {texts.said(branch)}"
     if outcome.moved:
         lines = [f"Moved the changes in {output.listed(outcome.moved)} to {place}. They are not committed yet."]
     else:
         lines = [f"There are no changes to move, but {place} is ready."]
     lines += [f"note: {note}" for note in outcome.notes]
-    lines.append(f"Continue there:  cd {texts.shell(outcome.root)}")
+    lines.append(f"Continue there:  cd {texts.shell(directory)}")
     return "\n".join(lines)

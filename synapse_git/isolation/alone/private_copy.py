@@ -22,7 +22,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.alone import own_changes, places
 from synapse_git.isolation.alone.copied_tree import CopiedTree
 from synapse_git.isolation.alone.own_changes import Change
-from synapse_git.isolation.environment import foreign_output, ignored_files, pnpm
+from synapse_git.isolation.environment import foreign_output, ignored_files, lock_files, pnpm
 from synapse_git.isolation.environment.carrier import Carrier
 from synapse_git.isolation.environment.ignored_files import Environment
 from synapse_git.isolation.files import mirror, relocation
@@ -200,7 +200,7 @@ class PrivateCopy:
             submodules = [prefix.removeprefix(layer.prefix).rstrip("/") for prefix in inner]
             environment = ignored_files.environment(original, self._env, self._listings.pop(original, None))
             environment, notes = foreign_output.without_compiled(original, environment, layer.differing)
-            notes += foreign_output.lock_file_notes(environment, environment.carried, layer.differing)
+            notes += lock_files.notes(original, environment, environment.carried, layer.differing, by_age=False)
             self._environments[layer.prefix] = environment
             tree.finish_refresh(layer.head, layer.changes, [*environment.carried, *submodules])
             carrier = Carrier(original, root, environment, self.relocation, self._progress)

@@ -17,29 +17,6 @@ from synapse_git.isolation.environment import ignored_files
 from synapse_git.isolation.environment.ignored_files import Environment
 
 _PROSE = (".md", ".rst")
-# By what they fill: the lock files, each with the command that installs from it.
-_OF_NODE = {
-    "package-lock.json": "npm ci",
-    "npm-shrinkwrap.json": "npm ci",
-    "pnpm-lock.yaml": "pnpm install",
-    "yarn.lock": "yarn install",
-    "bun.lock": "bun install",
-    "bun.lockb": "bun install",
-}
-_OF_PYTHON = {
-    "uv.lock": "uv sync",
-    "poetry.lock": "poetry install",
-    "pdm.lock": "pdm sync",
-    "Pipfile.lock": "pipenv sync",
-    "requirements.txt": "pip install -r requirements.txt",
-    "requirements-dev.txt": "pip install -r requirements-dev.txt",
-}
-_LOCK_FILES = {
-    "node_modules": _OF_NODE,
-    ".pnp.cjs": _OF_NODE,
-    "vendor": {"composer.lock": "composer install", "Gemfile.lock": "bundle install", "go.sum": "go mod vendor"},
-    "Pods": {"Podfile.lock": "pod install"},
-}
 
 
 def of_others(changed: Iterable[FileWork], chosen: Chosen) -> set[str]:
@@ -73,22 +50,6 @@ def without_compiled(
     if doubtful := later - compiled:
         notes.append(f"{_listed(doubtful)} was copied, but may be built from changes that are not there. Build there")
     return environment._replace(small_files=sorted(small_files - compiled)), notes
-
-
-def lock_file_notes(environment: Environment, arrived: Collection[str], differing: Collection[str]) -> Iterator[str]:
-    """For those of the dependencies and virtualenvs ``arrived`` that were installed from another lock file."""
-    for path in (*environment.virtualenvs, *environment.dependencies):
-        if path not in arrived:
-            continue
-        project, name = os.path.split(path)
-        if project.endswith("vendor"):  # as in vendor/bundle
-            project, name = os.path.split(project)
-        commands = _OF_PYTHON if path in environment.virtualenvs else _LOCK_FILES.get(name, {})
-        for lock_name, command in commands.items():
-            if (lock := os.path.join(project, lock_name)) in differing:
-                shown = repo_paths.show(lock)
-                yield f"{shown} differs from the one that {repo_paths.show(path)} came from. Run there: {command}"
-                break
 
 
 def _may_be_output(original: str, path: str) -> bool:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.isolation.environment import foreign_output, ignored_files, leads_back, pnpm, variables
+from synapse_git.isolation.environment import foreign_output, ignored_files, leads_back, lock_files, pnpm, variables
 from synapse_git.isolation.environment.carrier import Carrier
 from synapse_git.isolation.environment.ignored_files import Environment
 from synapse_git.isolation.files import differences, mirror, relocation
@@ -102,7 +102,7 @@ class Preparation:
         arrived = self._publish(staged, root, [path for path in wanted.carried if path not in kept])
         self.copied += [prefix + path for path in arrived]
         prepared_state.remember_rewritten(self._root, [prefix + path for path in carrier.rewritten if path in arrived])
-        notes += foreign_output.lock_file_notes(wanted, arrived, differing)
+        notes += lock_files.notes(original, wanted, arrived, differing, by_age=True)
         self._notes += [f"in {repo_paths.show(prefix.rstrip('/'))}: {note}" if prefix else note for note in notes]
         for submodule in submodules.listed(root):
             mirror.make_empty(staged)

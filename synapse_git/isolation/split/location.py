@@ -41,6 +41,12 @@ def inside(here: Checkout, branch: str) -> str:
     return _free_path(f"{os.path.realpath(here.root)}/.worktrees/{_directory_name(branch)}")
 
 
+def same_directory(here: Checkout, directory: str, root: str) -> str:
+    """Where the worktree at ``root`` has ``directory`` of ``here``, or else its nearest parent."""
+    path = os.path.normpath(os.path.join(root, _inner_path(here, os.path.realpath(directory))))
+    return next(filter(os.path.isdir, layout.upwards(path)))
+
+
 def nearest_existing(path: str) -> str:
     return next(above for above in layout.upwards(path) if os.path.lexists(above))
 

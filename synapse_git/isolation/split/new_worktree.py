@@ -34,7 +34,6 @@ class NewWorktree:
         self._here = here
         self._branch = branch
         self._ref = f"refs/heads/{branch}"
-        self._is_split = bool(writer)
         self._start = start or "HEAD"
         typed = " ".join(start.split())
         if writer:
@@ -56,7 +55,7 @@ class NewWorktree:
         if tip := git.commit_id(self._here.root, self._ref):
             log = self._git("reflog", "show", "--format=%H %gs", self._ref, "--").splitlines()
             is_here = refs.branch(self._here.git_dir) == self._branch
-            if is_here or not self._is_split or log[-1:] != [f"{tip} {self._reflog_message}"]:
+            if is_here or log[-1:] != [f"{tip} {self._reflog_message}"]:
                 raise UsageError(f"the branch {texts.said(self._branch)} already exists. Choose another name")
 
     def first_commit(self) -> str:
@@ -81,6 +80,10 @@ class NewWorktree:
             self._git("worktree", "unlock", root)
         return root
 
+    def is_unfinished_at(self, root: str) -> bool:
+        """Was an earlier run killed while it made the worktree at ``root``?"""
+        return self._is_unfinished(checkout.at(root))
+
     def track(self, upstream: str) -> None:
         """Give the branch a remote's branch as its upstream, which then counts as its base."""
         self._git("branch", "--quiet", f"--set-upstream-to={upstream}", self._branch)
@@ -102,7 +105,7 @@ class NewWorktree:
         if not git.commit_id(self._here.root, self._ref):
             self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, commit, "")
             self._undo.append(partial(self._git, "update-ref", "-d", self._ref, commit))
-            self._undo.append(partial(self._remove, root, location.nearest_existing(root)))
+        self._undo.append(partial(self._remove, root, location.nearest_existing(root)))
         self._git("worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
         return checkout.at(root)
 

@@ -1,4 +1,4 @@
-"""What it means for `split` that its branch begins at one commit and not at another."""
+"""What it means for `split` and `new` that their branch begins at one commit and not at another."""
 
 from __future__ import annotations
 
@@ -11,10 +11,9 @@ from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.isolation.alone import own_changes
 from synapse_git.isolation.split import rebased_changes
 from synapse_git.isolation.split.moving import Obstacle
-from synapse_git.repo import bases, checkout, git, refs
+from synapse_git.merging import inherited_commits
+from synapse_git.repo import bases, checkout, refs
 from synapse_git.repo.branch_refs import LOCAL
-
-_MOST_NAMED = 3
 
 
 def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obstacle]:
@@ -30,28 +29,27 @@ def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obsta
             yield Obstacle(part.file.path, detail=f"the changes conflict with the version in {texts.said(shown)}")
 
 
-def commits_along(root: str, start: str) -> str:
-    """A note on the commits up to ``start`` that the remote's base lacks, '' for none. Raises: CheckoutError."""
-    main = _remote_base(root, start)
-    if not main:
-        return ""
-    options = ("--format=%h %s", "-z", "--no-show-signature", f"refs/remotes/{main}..{start}", "--")
-    commits = git.output(root, "log", *options).split("\0")[:-1]
+def commits_along(root: str, verb: str) -> str:
+    """A note on the unmerged commits that the new branch at ``root`` has inherited, '' for none.
+
+    ``verb``: the command that has made it. Raises: CheckoutError.
+    """
+    git_dir = checkout.at(root)
+    common_dir, ref, tip = refs.common_dir(git_dir), LOCAL + refs.branch(git_dir), refs.head(git_dir)
+    line = bases.read(common_dir).of(ref, tip).line
+    base = line.published
+    commits = inherited_commits.unmerged(common_dir, ref, tip, base.name, base.commit)
     if not commits:
         return ""
-    named = texts.few([texts.said(title, most=60) for title in commits[:_MOST_NAMED]], _MOST_NAMED, len(commits))
-    rebase = f"git -C {texts.shell(root)} rebase --autostash --onto {texts.shell(main)} {start[:12]}"
+    # The user's unpushed commits on main are usually wanted, unlike those of a feature on top.
+    beyond_main = [commit for commit in commits if not commit.is_of_base]
+    if line.local and 0 < len(beyond_main) < len(commits):
+        base, commits = line.local, beyond_main
+    sources = " and ".join(map(texts.said, inherited_commits.by_source(commits))) or "HEAD"
+    start = texts.shell(base.short)
+    rebase = f"git -C {texts.shell(root)} rebase --autostash --onto {start} {tip[:12]}"
     return (
-        f"the branch has {texts.count(len(commits), 'commit')} that {texts.said(main)} lacks, and so will a pull "
-        f"request: {named}. `split --from {texts.said(main)}` leaves such commits out. To drop them now: "
-        f"{rebase}"
+        f"the branch has {texts.count(len(commits), 'commit')} that {texts.said(base.short)} lacks, "
+        f"from {sources}: {inherited_commits.named(commits)}. Such commits land with it, and "
+        f"`{verb} --from {start}` starts without them. To drop them now: {rebase}"
     )
-
-
-def _remote_base(root: str, start: str) -> str:
-    """The remote's branch that the checkout at ``root`` leads to, such as ``origin/main``; '' if there is none."""
-    git_dir = checkout.at(root)
-    branch = refs.branch(git_dir)
-    known = bases.read(refs.common_dir(git_dir))
-    remote = known.of(branch and LOCAL + branch, start).line.remote if known.mainlines.main else None
-    return remote.short if remote else ""

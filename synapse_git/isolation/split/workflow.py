@@ -52,12 +52,16 @@ class Request(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """``moved``, ``left``: the files whose changes are now only in the worktree at ``root``, and those in both."""
+    """``moved``, ``left``: the files whose changes are now only in the worktree at ``root``, and those in both.
+
+    ``along``: the note on the unmerged commits that the branch begins with, or ''.
+    """
 
     root: str
     moved: list[str]
     left: list[str]
     notes: list[str]
+    along: str = ""
 
 
 class NotMovable(Exception):
@@ -106,10 +110,9 @@ class Split:
         notes += [*outcome.notes, *self._notes_on_what_stays(), *preparation.finish()]
         if excluded := location.exclude(here, root):
             notes.append(excluded)
-        if not request.start and (along := start_point.commits_along(root, commit)):
-            notes.append(along)
+        along = "" if request.start else start_point.commits_along(root, "split")
         notes += self._run_step(root, preparation)
-        return outcome._replace(notes=notes)
+        return outcome._replace(notes=notes, along=along)
 
     def _check_movable(self, commit: str) -> None:
         work, request = self.work, self.request

@@ -63,3 +63,38 @@ def test_a_branch_of_the_remote_is_tracked_and_its_name_is_not_taken(repo):
     assert repo.synapse("new", "origin/x").code == 2
     repo.done("synapse-git", "new", "upper", "--from", "lower")
     assert repo.done("git", "rev-parse", "--abbrev-ref", "upper@{upstream}") == "origin/lower\n"
+
+
+def test_inherited_commits_are_named_with_a_way_to_drop_them(repo):
+    repo.done("sh", "-ec", "git switch -qc feature; git commit -qam half")
+    note = repo.synapse("new", "typo").err
+    assert "from feature" in note and "--from main" in note
+    repo.done("sh", "-ec", note.rpartition(": ")[2])
+    assert repo.done("git", "rev-list", "main..typo") == ""
+
+
+def test_reuse_keeps_the_work_also_after_a_failure_and_runs_the_step_once(repo):
+    repo.done("sh", "-ec", "git branch fix; git config synapse.prepare.run 'echo step >>work'")
+    was = state(repo)
+    assert repo.synapse("new", "fix", "--reuse", "--", "./missing").code == 2
+    assert state(repo) == was
+    repo.done("synapse-git", "new", "fix", "--reuse", "--", "sh", "-c", "echo half >>work")
+    assert repo.synapse("new", "fix", "--reuse", "--", "./missing").code == 2
+    assert repo.done("synapse-git", "new", "fix", "--reuse", "--", "cat", "work") == "step\nhalf\n"
+    assert repo.done("synapse-git", "new", "main", "--reuse") == f"{repo.cwd}\n"
+
+
+def test_a_subdirectory_is_named_and_the_printed_path_stays_the_top(repo):
+    ended = repo.synapse("new", "fix", cwd=repo.cwd / "src")
+    root = repo.cwd.with_name("shop-fix")
+    assert ended.out == f"{root}\n" and f"cd {root}/src" in ended.err
+    repo.done("synapse-git", "install")
+    assert repo.done("synapse-git", "split", "mine", cwd=repo.cwd / "src").endswith("shop-mine/src\n")
+
+
+def test_dependencies_that_are_older_than_their_lock_file_are_named(repo):
+    repo.done("sh", "-ec", "echo node_modules >>.gitignore; touch yarn.lock; git add .; git commit -qm lock")
+    repo.done("sh", "-ec", "mkdir node_modules; touch node_modules/x")
+    assert "yarn" not in repo.synapse("new", "fresh").err
+    repo.done("touch", "-t", "202001010000", "node_modules/x")
+    assert "yarn install" in repo.synapse("new", "stale").err

@@ -1,0 +1,52 @@
+"""Find out whether failed tests ran with dependencies from another version of a lock file."""
+
+from __future__ import annotations
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.isolation.environment import ignored_files, lock_files
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.stages import combine
+from synapse_git.repo import git, reflogs, settings
+
+
+def advice(invocation: Invocation, branch: Branch, main: Branch) -> str:
+    """Name the changed lock files and their install; '' if there are none. Raises: CheckoutError."""
+    here = invocation.checkout
+    fork = git.output(here.common_dir, "merge-base", branch.commit, main.commit)
+    locks = _changed_locks(invocation, fork, main.commit) & _changed_locks(invocation, branch.commit, main.commit)
+    locks |= _not_installed(invocation, branch)
+    if not locks:
+        return ""
+    names = texts.few([*map(repo_paths.show, sorted(locks))])
+    why = f"{names} has changed, so the dependencies may be out of date"
+    install = " && ".join(lock_files.install_command(branch.root, lock) for lock in sorted(locks))
+    if combine.is_temporary(branch.root):
+        return f"{why}. Begin {settings.LAND_TEST.key} with their install: {install}"
+    if fork != main.commit:  # the branch was put back, and has its earlier lock file again
+        install = f"{_update_command(invocation, branch, main)} && {install}"
+    return f"{why}. Install them on top of {main.shown}, then land again: cd {texts.shell(branch.root)} && {install}"
+
+
+def _update_command(invocation: Invocation, branch: Branch, main: Branch) -> str:
+    """The command that brings main into the branch, to be typed in its worktree."""
+    there = invocation.checkout_at(branch.root)
+    if branches.divergence(there, branch, main).has_merges:
+        return f"git merge {texts.shell_operand(main.name)}"
+    return combine.rebase_command(there, branch, main)
+
+
+def _not_installed(invocation: Invocation, branch: Branch) -> set[str]:
+    """The lock files that have changed on the branch, as by an earlier rebase, with no install since."""
+    log = reflogs.of(invocation.checkout.common_dir, branch.ref)
+    changed = _changed_locks(invocation, log[-1].commit, branch.commit) if log else set()
+    if not changed:
+        return set()
+    environment = ignored_files.environment(branch.root, invocation.caller.env)
+    return changed.intersection(lock_files.newer_than_installed(branch.root, environment))
+
+
+def _changed_locks(invocation: Invocation, old: str, new: str) -> set[str]:
+    changed = branches.changes(invocation.checkout, "--diff-filter=AM", old, new)
+    return set(filter(lock_files.is_lock_file, changed))
