@@ -15,6 +15,7 @@ from synapse_git.landing.stages import checks, combine, permission
 from synapse_git.merging import inherited_commits
 from synapse_git.merging.inherited_commits import UnmergedCommit
 from synapse_git.repo import mainlines
+from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.checkout import Checkout
 
 
@@ -63,7 +64,10 @@ def _check_dropped(invocation: Invocation, branch: Branch, main: Branch, commits
     detail = f"it has inherited {number} that {remote} has since dropped: {inherited_commits.named(dropped)}"
     fix = _way_without(invocation.checkout, branch, main, commits, dropped)
     if agent_names.by_agent(invocation.caller.env):
-        fix += "    If that is meant to come back, ask the user"
+        mode = "--pr" if main.ref.startswith(FETCHED) else "--no-pr"
+        words = ["synapse-git", "-C", invocation.checkout.root, "land", "--dry-run", mode, "--into", main.name]
+        command = " ".join([*map(texts.shell, words), texts.shell_operand(branch.name)])
+        fix += f"    If that is meant to come back, ask the user. This shows them how: {command}"
     else:
         fix += f"    To publish it again, untested: {_push(invocation, branch, dropped[0].dropped_by)}"
     raise NotLanded(Reason.BASE, detail, fix)

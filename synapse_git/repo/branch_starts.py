@@ -14,6 +14,7 @@ from synapse_git.repo.reflogs import RefMove
 
 _REBASE_START = re.compile(r"[^:]*\(start\): checkout (.+)")
 _REBASE_END = re.compile(r"[^:]*\(finish\): \S+ onto ([0-9a-f]+)")
+_PULLED_ONTO = re.compile(r"pull (?:\S+ )*(?:--rebase|-r)(?: \S+)*: Fast-forward")
 _RECREATED = re.compile(r"branch: Reset to (.+)")
 _RESET = re.compile(r"reset: moving to (.+)")
 _SWITCH = re.compile(r"checkout: moving from \S+ to (.+)")
@@ -95,6 +96,8 @@ class BranchStarts:
         if rebase := _REBASE_END.match(move.message):
             typed = self._typed_for_rebase(rebase[1], move.at)
             return None if typed.startswith(_OWN_HISTORY) else Start(rebase[1], move.at, typed)
+        if _PULLED_ONTO.match(move.message):  # a rebase with no commit to replay
+            return Start(move.commit, move.at)
         for pattern in (_REBASE_START, _RECREATED, _SWITCH, _COPIED):
             if jump := pattern.match(move.message):
                 return Start(move.commit, move.at, jump[1])

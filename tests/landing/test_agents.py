@@ -93,6 +93,17 @@ def test_commits_of_the_local_main_need_a_yes_only_on_their_way_into_a_release(p
         assert "would bring along commits of main" in (refused.refusal or refused.result.text)
 
 
+def test_only_the_user_is_shown_how_to_push_a_purged_commit(project, remote):
+    project.commit("echo private >dump.sql")
+    cart = project.branch("cart")
+    project.sh("git push -q; git reset -q --hard HEAD~; git push -qf")
+    with session(project, cart) as agent:
+        told = agent.run("synapse-git land --pr", check=False).result.text
+    assert "git rebase --onto" in told and "git push" not in told
+    for_user = told.partition("shows them how: ")[2].splitlines()[0]
+    assert "git push origin" in project.sh(f"! {for_user} 2>&1")
+
+
 def test_a_submodule_lands_by_its_own_settings_from_a_worktree_in_its_git_dir(project):
     project.sh("git clone -q . ../lib; git -c protocol.file.allow=always submodule add -q ../lib lib")
     project.sh("git commit -qm lib; git config synapse.land.test true; git config synapse.land.by pr")

@@ -164,8 +164,11 @@ def test_all_lands_in_the_order_with_the_fewest_conflicts_and_skips_unfinished_w
     plan = project.land("--all", "--dry-run")
     assert plan.out.splitlines() == [
         "would land left",
+        f'  {project.at("left")[:7]} "left"',
         "would land right",
+        f'  {project.at("right")[:7]} "right"',
         "would land both",
+        f'  {project.at("both")[:7]} "both"',
         "  it will conflict with left and right",
         "skipped unfinished: its worktree has uncommitted work: new.py (yours)",
     ]

@@ -78,9 +78,9 @@ def test_reuse_keeps_the_work_also_after_a_failure_and_runs_the_step_once(repo):
     was = state(repo)
     assert repo.synapse("new", "fix", "--reuse", "--", "./missing").code == 2
     assert state(repo) == was
-    repo.done("synapse-git", "new", "fix", "--reuse", "--", "sh", "-c", "echo half >>work")
+    repo.done("sh", "-c", "synapse-git new fix --reuse -- sh -c 'echo half >>work'")
     assert repo.synapse("new", "fix", "--reuse", "--", "./missing").code == 2
-    assert repo.done("synapse-git", "new", "fix", "--reuse", "--", "cat", "work") == "step\nhalf\n"
+    assert repo.done("sh", "-c", "synapse-git new fix --reuse -- cat work") == "step\nhalf\n"
     assert repo.done("synapse-git", "new", "main", "--reuse") == f"{repo.cwd}\n"
 
 
