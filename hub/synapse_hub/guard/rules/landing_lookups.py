@@ -29,8 +29,9 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
     request = permission.Request(effect.everything, effect.into, by_pr)
     chosen = _chosen(here, directory, effect, request)
     reasons = [permission.against_request(here, request) or _against_branches(scene, here, chosen, request)]
-    if (chosen or effect.everything) and not effect.into:
-        base_of = partial(_remote_base if by_pr else _local_base, here, "")
+    is_base_known = bool(effect.base) or not effect.into
+    if (chosen or effect.everything) and is_base_known:
+        base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
         reasons.append(permission.against_inherited(here, chosen, base_of))
     if reason := permission.joined(reasons):
         yield Landing(reason)

@@ -290,12 +290,14 @@ class Lands:
     """``synapse-git land``. ``names``: its operands, None where only the shell knows one. The rest are its options.
 
     ``pull_request``: None leaves it to the repository's setting.
+    ``base``: the value of ``--into``, '' if there is none or only the shell knows it.
     """
 
     names: tuple[str | None, ...] = ()
     everything: bool = False
     into: bool = False
     pull_request: bool | None = None
+    base: str = ""
 
 
 @dataclass(frozen=True)

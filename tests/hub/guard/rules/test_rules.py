@@ -81,7 +81,7 @@ def effects_of(line):
         ("git -c alias.x=y x 1", [e.RunsAlias("x", ("1",), ("-c", "alias.x=y"))]),
         ("git --git-dir=/shadow reset --hard", [e.Unknown()]),
         ("git synapse land; synapse-git land -n", [e.Lands(), e.Unknown()]),
-        ("synapse-git land --into x a $B", [e.Lands(("a", None), into=True)]),
+        ("synapse-git land --into x a $B", [e.Lands(("a", None), into=True, base="x")]),
         ("echo >a; echo >>b; rm c", [e.Writes("/a"), e.Writes("/b", in_place=True), e.Removes(("/c",))]),
     ],
 )
