@@ -109,6 +109,10 @@ def read(here: Checkout) -> Settings:
         else:
             unknown.append(text)
     tracked = read_file(here.outer.root, errors, unknown)
+    if here.outer is not here:  # a submodule lands by its own rules
+        tracked.pop(settings.LAND_AGENTS, None)
+        if land_agents := read_file(here.root, [], []).get(settings.LAND_AGENTS):
+            tracked[settings.LAND_AGENTS] = land_agents
     return Settings(Policy(here.settings, tracked), errors, invalid, unknown)
 
 

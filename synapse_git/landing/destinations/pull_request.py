@@ -161,7 +161,7 @@ class PullRequest:
         if is_forced:
             outcome.notes.append(f"the push was forced: {repo_paths.show(target.short)} was at {target.tip}")
         with suppress(CheckoutError):  # it is pushed, whatever fails now
-            outcome.notes += remarks.on_pushed(self._invocation, candidate, base.name, outcome)
+            outcome.notes += remarks.on_pushed(self._invocation, candidate, outcome)
         self._track(candidate, target, outcome)
         address = forge_address.of(self._here.common_dir, base.remote, target, self._env)
         proposed = proposal.Proposal(self._here.common_dir, base.name, candidate.main.commit, messages, self._options)

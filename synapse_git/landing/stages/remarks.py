@@ -31,7 +31,7 @@ def on_landed(
     yield from _on_numbered_files(invocation, branch, main, changes)
 
 
-def on_pushed(invocation: Invocation, candidate: Candidate, local_main: str, outcome: Outcome) -> Iterator[str]:
+def on_pushed(invocation: Invocation, candidate: Candidate, outcome: Outcome) -> Iterator[str]:
     """Raises: CheckoutError."""
     branch, main = candidate.branch, candidate.main
     yield from _on_tests(invocation, branch, outcome)
