@@ -14,6 +14,7 @@ from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import diff_turn
+from synapse_git.history.lines.writers import YOU
 from synapse_git.repo import guard_settings
 from synapse_git.views import unseen_turns
 from synapse_git.views.unseen_turns import UnseenTurn
@@ -61,7 +62,10 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
     work_access.mention_unreadable(wanted.unreadable)
     if not shown:
         whose = f" by {texts.said(agent)}" if agent else ""
-        output.message(f"No finished turn{whose} has changes{' in those paths' * bool(paths)} that are new to you.")
+        person = work_access.called(context, YOU)
+        output.message(
+            f"No finished turn{whose} has changes{' in those paths' * bool(paths)} that are new to {person}."
+        )
     elif not work_access.acting_agent(context):
         output.message(f"To mark them as seen: synapse-git seen {texts.shell(agent) if agent else ''}".rstrip())
 

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, history_at
+from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import periods, selection
 from synapse_git.history.storage.store import FileSet
 from synapse_git.history.storage.versions import Version
 from synapse_git.landing.model import set_aside
 from synapse_git.repo.git_objects import GITLINK
 from synapse_git.views import lost_commits
+from synapse_git.views.reader import Reader
 
 _SHOWN = 30
 _SHOWN_GAPS = 3
@@ -53,15 +55,15 @@ def _set_aside(opened: Opened) -> Section:
     return Section("set_aside", [entry.document() for entry in entries], lines)
 
 
-def _replaced_lines(opened: Opened) -> Section:
+def _replaced_lines(opened: Opened, reader: Reader) -> Section:
     found = opened.archive.replaced() if opened.archive else []
-    lines = ["Agents' edits replaced uncommitted lines of yours, newest first:"]
+    lines = [f"Agents' edits replaced {reader.whose(YOU)} uncommitted lines, newest first:"]
     documents = []
     for one in found:
         documents.append(document_of(one) | {"command": _command_for_copy(one)})
     for one in found[:_SHOWN_REPLACED]:
         lines.append(f"  {_both_times(one)}  {repo_paths.show(one.path)}{whence(opened.root, one)}")
-        lines.append(f"    To write your version beside it: {_command_for_copy(one)}")
+        lines.append(f"    To write {reader.whose(YOU)} version beside it: {_command_for_copy(one)}")
     if len(found) > _SHOWN_REPLACED:
         lines.append(f"  and {len(found) - _SHOWN_REPLACED} more: add --json")
     return Section("replaced", documents, lines)
@@ -76,14 +78,15 @@ def _command_for_copy(version: Version) -> str:
     return f"synapse-git recover {texts.shell(version.full)} --at {at} --beside"
 
 
-# In the order in which they are shown.
-_SECTIONS: Sequence[Callable[[Opened], Section]] = (_lost_files, _lost_commits, _set_aside, _replaced_lines)
-
-
 def list_lost(context: Context) -> None:
     """Print all sections, and then what the history does not cover."""
     with history_at(context, ".") as opened:
-        sections = [find(opened) for find in _SECTIONS]
+        sections = [
+            _lost_files(opened),
+            _lost_commits(opened),
+            _set_aside(opened),
+            _replaced_lines(opened, Reader.of(context)),
+        ]
         recorded, uncopied = _coverage(opened)
     gaps = periods.gaps(recorded, ongoing=opened.recording)
     caveats = _caveats(recorded, gaps, uncopied)

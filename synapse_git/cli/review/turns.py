@@ -71,7 +71,8 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
       synapse-git undo claude-1 --turn 2  # undo it
     """
     if agent == YOU:
-        raise UsageError("only agents have turns. To see your changes: synapse-git diff you")
+        whose = Reader.of(context).whose(YOU)
+        raise UsageError(f"only agents have turns. To see {whose} changes: synapse-git diff you")
     show_prompts = guard_settings.read(context.checkout).policy.show_task
     with work_access.open_work(context, up_to_date=False) as work, closing(TurnReview(work.store, work.tree)) as review:
         if agent:
