@@ -31,6 +31,12 @@ class HookRun(NamedTuple):
     def agent(self) -> str:
         return self.author.name
 
+    def in_other_repositories(self, directories: Iterable[str]) -> list[Located]:
+        """The guarded checkouts around ``directories``, without those of the home's repository."""
+        own = self.home.outer.common_dir if self.home else ""
+        located = self.checkouts.locate([f"{directory}/." for directory in directories])
+        return [place for place in located if place.here.outer.common_dir != own]
+
     def home_and(self, located: Iterable[Located]) -> list[Checkout]:
         """These checkouts, each once, after the home."""
         return [*dict.fromkeys([*filter(None, [self.home]), *(here for here, _ in located)])]

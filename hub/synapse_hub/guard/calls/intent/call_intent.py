@@ -11,7 +11,7 @@ from synapse_git.base import texts
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules import own_commands, resolve, table
-from synapse_hub.guard.shell import file_commands
+from synapse_hub.guard.shell import file_commands, programs
 from synapse_hub.guard.shell.command import Command
 from synapse_hub.guard.shell.effects import Commits, Stages, Step
 from synapse_hub.guard.shell.file_commands import Writes
@@ -61,6 +61,15 @@ class Intent:
     @property
     def named(self) -> list[str]:
         return [*self.edits, *self.changes]
+
+    @property
+    def program_directories(self) -> list[str]:
+        """Where it runs programs that may write files which the line does not name. The checks place Git's."""
+        directories = []
+        for command in self.commands:
+            if command.directory and command.program != "git" and programs.writes_besides(command) != "nothing":
+                directories.append(command.directory)
+        return directories
 
     @property
     def may_write(self) -> bool:
