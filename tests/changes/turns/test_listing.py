@@ -1,4 +1,6 @@
-"""What `turns` says of commits, undos and recoveries."""
+"""What `turns` and `recover` list of commits, undos and losses."""
+
+import re
 
 from tests.changes.turns.clone import Clone, put
 
@@ -35,3 +37,10 @@ def test_a_turn_is_partly_undone_until_its_last_change_is_gone(box, repo):
     assert after_undo("--last", "--", "second") == [(False, False), (False, True)]
     assert "(partly undone) long, second" in box.done("synapse-git", "turns")
     assert after_undo("--", "long") == [(False, False), (True, False)]
+
+
+def test_recover_says_which_time_is_which(box, repo):
+    clone = Clone(box)
+    clone.turn("rm notes")
+    (saved,) = re.findall(r"lost \S+  saved (\S+) .* notes", box.done("synapse-git", "recover"))
+    assert f"{saved}, when it was saved" in box.done("synapse-git", "recover", "notes")

@@ -1,0 +1,37 @@
+"""Where the page opens, its colours, and its narrow layout."""
+
+from tests import browser
+from tests.cli.status.test_views import link
+from tests.simulated_agent.agent import SimulatedAgent
+
+MARKUP = """<img src=x onerror="document.title='ran'"> 😀 &amp; </span><script>let n = 1</script>"""
+
+
+def finished_work(box, name, text):
+    root = box.init(name)
+    box.done("synapse-git", "install", cwd=root)
+    agent = SimulatedAgent.started(box, root)
+    agent.event("UserPromptSubmit", prompt="a page")
+    agent.write("index.html", f"{text}\n")
+    agent.event("Stop")
+    return root
+
+
+@browser.NEEDED
+def test_the_page_opens_where_it_was_asked_for_with_coloured_text(box, tmp_path):
+    first = finished_work(box, "api", "in the api")
+    (box.home / "link").symlink_to(finished_work(box, "web & #ü+", MARKUP))
+    box.cwd = box.home / "link/src"
+    with browser.opened(link(box), tmp_path / "browser") as page:
+        page.wait_for(MARKUP)
+        assert page.run("document.querySelector('.repository h2').textContent") == "web & #ü+"
+        assert page.run("document.querySelector('.code-keyword').textContent") == "let"
+        assert page.run("document.querySelectorAll('#diff :is(img, script)').length") == 0
+
+        page.ask("Emulation.setDeviceMetricsOverride", width=500, height=800, deviceScaleFactor=1, mobile=False)
+        assert page.run("find('needs').offsetTop < find('review').offsetTop")
+
+        for root, text in ((first, "in the api"), (box.init("quiet"), "Nothing to show for")):
+            box.cwd = root
+            page.ask("Page.navigate", url=link(box))
+            page.wait_for(text)
