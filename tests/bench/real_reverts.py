@@ -59,7 +59,7 @@ class Replay:
         self.git(self.root, "diff", "--binary", f"--output={patch}", "HEAD", commit)
         self.agent.event("UserPromptSubmit", prompt=commit)
         if patch.stat().st_size:
-            self.agent.run_script(f"git apply --index {patch}")
+            self.agent.run_script(f"git update-index --refresh && git apply --index {patch}")
             self.agent.run("git commit -qm turn")
         self.agent.event("Stop")
         self.git(self.root, "diff", "--quiet", "HEAD", commit)
@@ -84,6 +84,7 @@ class Replay:
             self.box.done(*shlex.split(reversal))
         assert self.tree() == before, undo.out
         said = undo.out + undo.err
+        assert undo.code in (0, 1), said
         if expected is None:
             return f"conflict in Git, {'refused' if undo.code else 'done'}", said
         if undo.code:

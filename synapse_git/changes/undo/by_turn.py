@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from synapse_git.changes.turns.file_versions import FileVersions
-from synapse_git.changes.undo import placing
+from synapse_git.changes.undo import committed_files, placing
 from synapse_git.changes.undo.committed import CommittedUndo
+from synapse_git.changes.undo.committed_files import CommittedFile
 from synapse_git.changes.undo.lineages import MAX_ENTRIES, Lineage, Lineages
+from synapse_git.changes.undo.placing import UndoneFile
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.steps import Proposal
 from synapse_git.changes.undo.turn_choice import ChosenTurns
@@ -29,28 +33,46 @@ def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: boo
     for stored in filter(follow.has_same_head, earlier):
         starts[stored.path] = min(stored.id, starts.get(stored.path, stored.id))
     changed = {file.path: file for file in work.files()}
-    files = []
-    uncommitted = set()
+    lineages = []
     for lineage in follow.starting_at(starts):
-        if not any(chosen.includes(change.stored) for change in lineage.changes):
-            continue
-        if request.committed and not _is_uncommitted(work, follow, lineage):
-            continue
-        uncommitted.update(lineage.paths)
+        if any(chosen.includes(change.stored) for change in lineage.changes):
+            lineages.append(lineage)
+    undone_files: list[UndoneFile] = []
+    if request.committed:
+        lineages = [lineage for lineage in lineages if _is_uncommitted(work, follow, lineage)]
+        committed = _committed(work, versions, chosen, request.pathspecs, lineages)
+        undone_files = CommittedUndo(work, versions, chosen, proposal).propose(committed, request.acting)
+        # A file that was renamed between two turns can be among both.
+        taken = {file.now.path for file in committed}
+        lineages = [lineage for lineage in lineages if lineage.paths[-1] not in taken]
+    files = []
+    for lineage in lineages:
         now = changed.get(lineage.paths[-1])
         if any(matches(name, request.pathspecs) for name in lineage.paths):
             files.append(TurnFile(work, versions, chosen, lineage, undone, is_filtered=bool(now and now.is_filtered)))
     versions.check_out(version for file in files for version in file.versions)
-    undone_files = []
     for file in files:
         if chosen.is_inherited and not inherited and file.has_inherited_lines:
             proposal.left.append(Left(file.path, "inherited"))
         elif undone_file := file.propose(proposal, force=request.force):
             undone_files.append(undone_file)
-    if request.committed:
-        undone_files += CommittedUndo(work, versions, chosen, proposal).propose(request, uncommitted)
     placing.add_steps(work, versions, undone_files, Writer((chosen.agent,)), proposal)
     return proposal
+
+
+def _committed(
+    work: Work, versions: FileVersions, chosen: ChosenTurns, pathspecs: Sequence[str], uncommitted: Sequence[Lineage]
+) -> list[CommittedFile]:
+    """The files that were asked for, unless ``uncommitted`` has all their changes."""
+    replayed: set[str] = set()
+    for lineage in uncommitted:
+        replayed.update(lineage.paths)
+    files = []
+    for file in committed_files.find(work, versions, chosen):
+        is_asked = any(matches(version.path, pathspecs) for version in file.versions)
+        if is_asked and not file.written_paths <= replayed:
+            files.append(file)
+    return files
 
 
 def _is_uncommitted(work: Work, follow: Lineages, lineage: Lineage) -> bool:

@@ -6,22 +6,22 @@ file around them counts as the change of one other writer. `divide` then decides
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 from synapse_git.changes.dividing.cuts import Paths
 from synapse_git.changes.plumbing import file_merge, filters
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import FileVersions, Write
-from synapse_git.changes.undo import committed_files, hunks, steps
+from synapse_git.changes.undo import hunks, steps
 from synapse_git.changes.undo.committed_files import CommittedFile
-from synapse_git.changes.undo.later_changes import LaterChanges
 from synapse_git.changes.undo.placing import UndoneFile
-from synapse_git.changes.undo.request import Left, Request
+from synapse_git.changes.undo.request import Left
 from synapse_git.changes.undo.steps import Proposal
 from synapse_git.changes.undo.turn_choice import LATER, ChosenTurns
-from synapse_git.changes.work.checkout_work import Blob, Work, matches
+from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writer
 
 _Patch = tuple[Blob, Blob]
 """A file before and after a change."""
@@ -36,22 +36,15 @@ class CommittedUndo:
         self._chosen = chosen
         self._proposal = proposal
 
-    def propose(self, request: Request, skipped: Collection[str]) -> list[UndoneFile]:
-        """What the files become, except those at the ``skipped`` paths."""
-        later = LaterChanges(self._work, self._versions, self._chosen.start)
-        files = []
-        for file in committed_files.find(self._work, self._versions, self._chosen, later, skipped):
-            if any(matches(version.path, request.pathspecs) for version in file.versions):
-                files.append(file)
+    def propose(self, files: Sequence[CommittedFile], actor: Writer) -> list[UndoneFile]:
+        """What the files become, as changes of ``actor``."""
         self._versions.check_out(version for file in files for version in file.versions)
         converted = self._work.tree.may_be_converted(file.now.path for file in files)
         filtered = filters.with_clean_filter(self._work.tree.root, converted)
         undone_files = []
         for file in files:
-            if file.now.path in skipped:
-                self._refuse(file, "it was renamed between the turns. Undo them one by one")
-            elif undone := self._propose_file(file, is_filtered=file.now.path in filtered):
-                undone_files.append(undone._replace(heir=request.acting, is_committed=True))
+            if undone := self._propose_file(file, is_filtered=file.now.path in filtered):
+                undone_files.append(undone._replace(heir=actor, is_committed=True))
         self._proposal.from_git |= filtered
         return undone_files
 

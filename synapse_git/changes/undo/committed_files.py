@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.turns import stretches
@@ -22,6 +22,10 @@ class CommittedFile(NamedTuple):
 
     changes: Sequence[Change]
     now: Version
+
+    @property
+    def written_paths(self) -> set[str]:
+        return {version.path for version in self.versions[1:]}
 
     @property
     def versions(self) -> list[Version]:
@@ -45,23 +49,21 @@ def _entries(work: Work, chosen: ChosenTurns) -> list[Stored]:
     return found
 
 
-def find(
-    work: Work, versions: FileVersions, chosen: ChosenTurns, later: LaterChanges, skipped: Collection[str]
-) -> list[CommittedFile]:
-    """All that the turns changed, except at the ``skipped`` paths. Raises: CheckoutError."""
+def find(work: Work, versions: FileVersions, chosen: ChosenTurns) -> list[CommittedFile]:
+    """All that the turns changed. Raises: CheckoutError."""
     recorded = defaultdict[str, list[Change]](list)
     for stored in _entries(work, chosen):
-        if stored.path not in skipped and (chosen.includes(stored) or stored.entry.moved == "pop"):
+        if chosen.includes(stored) or stored.entry.moved == "pop":
             recorded[stored.path].append(_own_change(versions, stored))
     by_path = defaultdict[str, list[Change]](list)
     for path, changes in recorded.items():
         for run in stretches.unbroken_runs(versions, changes):
             if not versions.is_same(run[0].before, run[-1].after):
                 by_path[path].append(Change(run[0].before, run[-1].after, run[0].stored))
-    known = {*recorded, *skipped}
+    later = LaterChanges(work, versions, chosen.start)
     by_present = defaultdict[Version, list[Change]](list)
     for changes in _join_renames(by_path, later):
-        now = later.follow(changes[-1].after, known)
+        now = later.follow(changes[-1].after, recorded)
         if not now.mode:  # the turns' rename may be reversed already
             now = present_version(work, changes[0].before.path)
         by_present[now] += changes

@@ -25,12 +25,14 @@ _CONTEXT_LINES = 3
 def of(work: Work, proposal: Proposal, strip: Strip, writers: Writers) -> Iterator[FileOffers]:
     """One for each file of ``proposal``. ``writers``: some that ``strip`` takes. Raises: CheckoutError."""
     versions = FileVersions(work.store, work.tree)
-    versions.check_out(steps.present_version(work, path) for path in proposal.steps)
     _link_renames(work, proposal)
+    present = {path: steps.present_version(work, path) for path in sorted(proposal.steps)}
+    versions.check_out(present.values())
+    state = _digest(present)
     old_names = {step.moves_to for step in proposal.steps.values()}
     for path, step in sorted(proposal.steps.items()):
-        if path not in old_names or steps.present_version(work, path).mode:
-            yield FileOffers(work, versions, proposal, step, strip, writers)
+        if path not in old_names or present[path].mode:
+            yield FileOffers(work, versions, proposal, step, strip, writers, state)
 
 
 def _link_renames(work: Work, proposal: Proposal) -> None:
@@ -50,19 +52,28 @@ class FileOffers:
     """The changes that the undo would take out of one file.
 
     ``hunks``: empty if the file is one piece. ``whole``: all its changes, if they are more than its hunks.
+    ``state``: a digest of all files of the undo. It is a part of each id, so any write outdates them.
     """
 
     def __init__(
-        self, work: Work, versions: FileVersions, proposal: Proposal, step: Step, strip: Strip, writers: Writers
+        self,
+        work: Work,
+        versions: FileVersions,
+        proposal: Proposal,
+        step: Step,
+        strip: Strip,
+        writers: Writers,
+        state: str,
     ) -> None:
         self.path = step.path
         self._step = step
         self._strip = strip
         self._file = work.file(step.path)
         self._paths = Paths(self.path, self.path, self.path)
-        self._version = steps.present_version(work, self.path)
+        self._state = state
+        version = steps.present_version(work, self.path)
         self._writing = proposal.steps.get(step.moves_to, step)
-        self._now = versions.load(self._version) or Blob(self._version.mode, None)
+        self._now = versions.load(version) or Blob(version.mode, None)
         if self._file and not self._writing.raw:
             self._now = Blob(self._file.mode, self._file.content)
         self._target = _target(work, self._writing)
@@ -132,8 +143,12 @@ class FileOffers:
         return None
 
     def _offer(self, whole: str, first: int = 0, last: int = 0, diff: tuple[str, ...] = ()) -> Offer:
-        identity = ascii((self._version, whole, first, last, diff))
-        return Offer(hashlib.sha256(identity.encode()).hexdigest()[:16], self.path, whole, first, last, diff)
+        identity = _digest((self._state, self.path, whole, first, last, diff))
+        return Offer(identity, self.path, whole, first, last, diff)
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(ascii(value).encode()).hexdigest()[:16]
 
 
 def _target(work: Work, step: Step) -> Blob:

@@ -47,7 +47,7 @@ def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> dict[str, list[
     for file in files:
         chosen[file.path] = [offer for offer in file.offers if offer.id in ids]
     if sum(map(len, chosen.values())) < len(ids):
-        raise UsageError("a file has changed while you were choosing. Nothing was undone. Run the command again")
+        raise UsageError("a file has changed since the questions began. Nothing was undone. Run the command again")
     return chosen
 
 

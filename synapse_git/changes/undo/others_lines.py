@@ -25,6 +25,8 @@ def check(work: Work, request: Request, proposal: Proposal) -> None:
     for path in sorted(proposal.steps.keys() - refused):
         file = work.file(path)
         lines = file.owned.lines if file and not file.is_filtered else None
+        if lines and file and proposal.steps[path].is_committed and file.renamed_from:
+            lines = file.against(file.renamed_from).lines  # a rename does not make committed lines the mover's
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
             if line.text in proposal.layout.get(path, ()):

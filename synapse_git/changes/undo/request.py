@@ -34,7 +34,7 @@ Why = Literal[
 
 
 class Offer(msgspec.Struct, frozen=True):
-    """A change that can be undone by itself. ``id``: valid for as long as the file stays as it is.
+    """A change that can be undone by itself. ``id``: valid for as long as no file of the undo changes.
 
     ``whole``: '' for a hunk, or else what happened to the file. ``first``, ``last``: the lines that it touches,
     0 for none. ``diff``: its lines and their context, each with its sign.

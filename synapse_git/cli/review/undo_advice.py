@@ -33,9 +33,7 @@ class UndoAdvice(NamedTuple):
     def for_doubtful(self, places: Sequence[Row], turns: Sequence[int], *, is_refused: bool) -> list[str]:
         """How to see and take the doubtful changes that were left. The turn has its number: ``--last`` moves on."""
         paths = self._files(places)
-        options = ["--with-doubtful"]
-        if turns:
-            options = [*_turn_options(turns), *options]
+        options = [*_turn_options(turns), "--with-doubtful"]
         command = self._undo_in(paths, self.writer, *options)
         if self.has_ranges and is_refused:
             command = str(self.typed._replace(words=self._undo_words(self.writer, *options)))
@@ -45,6 +43,12 @@ class UndoAdvice(NamedTuple):
             return [f"To undo them too: {command}"]
         diff = work_access.for_files(self.context, self.work, ["diff", places[0]["writers"][0]], paths)
         return [f"To see them: {diff}", f"To undo them too: {command}"]
+
+    def for_adopted(self, places: Sequence[Row], turns: Sequence[int]) -> str:
+        """How the person can take the adopted changes that an agent has to leave."""
+        words = self._undo_words(self.writer, *_turn_options(turns))
+        command = work_access.for_files(self.context, self.work, words, self._files(places))
+        return f"The user can undo all of those: {work_access.for_user(self.context, self.work, command)}"
 
     def for_committed(self, places: Sequence[Row], turns: Sequence[int], *, is_refused: bool) -> str:
         """How to take what was left because it is committed."""
@@ -137,4 +141,6 @@ class UndoAdvice(NamedTuple):
 
 
 def _turn_options(turns: Sequence[int]) -> list[str]:
+    if not turns:
+        return []
     return ["--turn" if len(turns) == 1 else "--since", str(turns[0])]

@@ -47,7 +47,7 @@ def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]
     if not name or is_exclusion:
         return None
     literal, path = work_access.pathspecs(context, work, [operand, name])
-    if os.path.lexists(work.tree.full(literal)) or literal in changed or work.files([literal]):
+    if os.path.lexists(work.tree.full(literal)) or literal in changed or work.file(literal):
         return None
     if not (os.path.lexists(work.tree.full(path)) or work.file(path)):
         return None

@@ -64,6 +64,8 @@ def _next_steps(answer: Mapping[str, Any], advice: UndoAdvice) -> list[str]:
     report = []
     if doubtful := [place for place in left if place["why"] == "doubtful"]:
         report += advice.for_doubtful(doubtful, turns, is_refused=is_refused)
+    if adopted := [place for place in left if place["why"] == "inherited"]:
+        report.append(advice.for_adopted(adopted, turns))
     if is_refused:
         report += advice.ways_out(left, turns, is_part="changes" in answer)
     if committed := [place for place in left if place["why"] == "committed"]:

@@ -1,0 +1,114 @@
+"""Undo turns that are committed."""
+
+import pytest
+
+from synapse_git.changes.undo.request import LineRange
+from tests.changes.recorded import Recorded, numbered
+
+LATER = "echo LATER >>f"
+
+
+def committed_turn(box, script, files=None):
+    repo = Recorded(box, files or {"f": numbered(), "other": "other\n"})
+    repo.begin_turn("ana")
+    repo.run("ana", script)
+    repo.run("ana", "git add -A; git commit -qm turn")
+    return repo
+
+
+def put(old, new, path="f"):
+    return f"perl -pi -e 's/^{old}\\b/{new}/' {path}"
+
+
+def undo(repo, *paths, **options):
+    return repo.undo("ana", *paths, turn=1, committed=True, **options)
+
+
+SINCE = {
+    "amend": ("f", f"{LATER}; git commit -qa --amend -m amended"),
+    "squash": ("f", f"{LATER}; git commit -qam later; git reset --soft HEAD~2; git commit -qm squashed"),
+    "rebase onto a rename": (
+        "g",
+        f"git switch -qc up HEAD~; {LATER}; git mv f g; git commit -qam up; git switch -q -; git rebase -q up",
+    ),
+    "name used again": ("g", f"{LATER}; git mv f g; git commit -qam mv; echo stub >f; git add f; git commit -qm stub"),
+    "uncommitted rename": ("g", f"{LATER}; mv f g"),
+    "staged edit, detached": ("f", f"git switch -q --detach; {LATER}; git add f"),
+}
+
+
+@pytest.mark.parametrize(("path", "script"), SINCE.values(), ids=SINCE)
+def test_only_the_turn_goes_and_no_commit_or_index_entry_changes(box, path, script):
+    repo = committed_turn(box, put("line 3", "BAD"))
+    repo.run("you", script)
+    before = repo.git("show-ref", "--head"), repo.git("ls-files", "--stage")
+    assert not undo(repo).left
+    assert repo.read(path) == numbered() + "LATER\n"
+    assert (repo.git("show-ref", "--head"), repo.git("ls-files", "--stage")) == before
+    assert not repo.box.synapse("diff", "ana").out.startswith("diff")
+    assert undo(repo)[:2] == ([], [])
+
+
+def test_files_get_their_names_and_modes_back_and_all_can_be_reversed(box):
+    files = {"f": numbered(), "gone": "gone\n", "tool": "tool\n", "image": "\0old", "dos": "a\r\nb\r\n"}
+    script = "mv f g; rm gone; chmod +x tool; printf '\\0new' >image; echo new >new; printf 'c\\r\\n' >>dos"
+    repo = committed_turn(box, script, files | {".gitattributes": "dos eol=crlf"})
+    repo.run("you", "echo LATER >>g; git commit -qam later")
+    before = repo.picture()
+    outcome = undo(repo)
+    expected = files | {"f": numbered() + "LATER\n", ".gitattributes": "dos eol=crlf"}
+    assert repo.picture() == {path: (text.encode(), False) for path, text in expected.items()}
+    repo.synapse("recover", ".", "--undo", outcome.id)
+    assert repo.picture() == before
+
+
+@pytest.mark.parametrize("script", [put("BAD", "BAD but mended"), "echo more >>new", "git rm -q f"])
+def test_nothing_goes_if_a_later_commit_built_on_one_file(box, script):
+    repo = committed_turn(box, f"{put('line 3', 'BAD')}; echo new >new; echo more >>other")
+    repo.run("you", f"{script}; git commit -qam later")
+    assert undo(repo).refused
+    assert repo.status() == []
+
+
+def test_a_name_stays_that_a_later_commit_uses_in_another_file(box):
+    repo = committed_turn(box, "echo 'rate = 3' >>a.py", {"a.py": "x = 1\n"})
+    repo.run("you", "echo 'from a import rate' >b.py; git add .; git commit -qm later")
+    assert [(left.path, left.why) for left in undo(repo).left] == [("b.py", "built_on")]
+    assert undo(repo, force=True).done
+
+
+def test_an_entry_goes_from_beside_a_later_one_where_git_has_a_conflict(box):
+    repo = committed_turn(box, "echo '- second' >>log.md", {"log.md": "- first\n"})
+    repo.run("you", "echo '- third' >>log.md; git commit -qam later")
+    undo(repo)
+    assert repo.read("log.md") == "- first\n- third\n"
+
+
+def test_the_staged_rest_of_a_turn_goes_too(box):
+    repo = committed_turn(box, put("line 3", "BAD"))
+    repo.run("ana", f"{put('line 8', 'WORSE')}; echo new >new; git add .")
+    undo(repo)
+    assert (repo.read("f"), repo.status()) == (numbered(), [" M f"])
+
+
+def test_several_turns_go_around_your_commit_and_rename(box):
+    repo = committed_turn(box, put("line 3", "BAD"))
+    repo.run("you", f"{LATER}; git mv f g; git commit -qam later")
+    repo.begin_turn("ana")
+    repo.edit("ana", "g", "BAD", "WORSE")
+    repo.undo("ana", since=1, committed=True)
+    assert repo.read("g") == numbered() + "LATER\n"
+
+
+def test_one_hunk_of_a_commit_goes(box):
+    repo = committed_turn(box, f"{put('line 3', 'GOOD')}; {put('line 9', 'BAD')}")
+    undo(repo, "f", lines=[LineRange("f", 9, 9)])
+    assert repo.read("f") == numbered().replace("line 3", "GOOD")
+
+
+def test_a_plain_undo_finds_the_commit_of_a_new_file_that_was_renamed_in_an_amend(box):
+    repo = committed_turn(box, "seq 100 110 >new")
+    repo.run("you", "git mv new newer; git commit -q --amend -m amended")
+    assert [left.why for left in repo.undo("ana", last=True).left] == ["committed"]
+    undo(repo)
+    assert repo.status() == [" D newer"]

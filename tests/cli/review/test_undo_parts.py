@@ -1,0 +1,136 @@
+"""The command line of `undo` for single changes and committed turns."""
+
+import os
+import pty
+import select
+import shlex
+import subprocess
+import sys
+from contextlib import contextmanager, suppress
+
+import pytest
+
+from tests.box import PROGRAMS
+from tests.changes.undo.watched import Watched
+
+EDIT = "perl -pi -e 's/ ([147])$/ NEW$1/' a b"
+LOG_IN = "import os, sys; os.login_tty(os.dup(0)); os.execv(sys.argv[1], sys.argv[1:])"
+
+
+@pytest.fixture
+def work(box, repo):
+    watched = Watched(box, ["a", "b"])
+    watched.turn(EDIT)
+    return watched
+
+
+def remaining(work):
+    return " ".join(work.sh("grep -h NEW a b || true").replace(" NEW", "").split())
+
+
+def advised(result):
+    return ["synapse-git", *shlex.split(result.text.rpartition(": synapse-git ")[2].splitlines()[0])]
+
+
+@contextmanager
+def asking(box):
+    """Run ``undo -p`` on a terminal. Yields the process, and a function that answers its next question."""
+    outer, inner = pty.openpty()
+
+    def answer(keys):
+        shown = b""
+        while not shown.endswith(b"]? "):
+            assert select.select([outer], [], [], 30)[0], shown
+            shown += os.read(outer, 1000)
+        os.write(outer, keys)
+        return shown.decode()
+
+    words = [sys.executable, "-c", LOG_IN, PROGRAMS / "synapse-git", "undo", "--last", "-p"]
+    with subprocess.Popen(words, stdin=inner, stdout=inner, stderr=inner, cwd=box.cwd, env=box.env) as undo:
+        os.close(inner)
+        try:
+            yield undo, answer
+            with suppress(OSError):  # Linux reports the end of the output as an error
+                while select.select([outer], [], [], 30)[0] and os.read(outer, 1000):
+                    pass
+            undo.wait(30)
+        finally:
+            os.close(outer)
+
+
+def test_a_terminal_is_asked_about_each_change_and_the_agent_hears_which_went(box, work):
+    with asking(box) as (undo, answer):
+        assert "+a NEW1" in answer(b"?\n")
+        assert "d - keep" in answer(b"y\n")
+        answer(b"d\n")
+        assert "b:1" in answer(b"n\n")
+        assert remaining(work) == "a1 a4 a7 b1 b4 b7"
+        answer(b"a\n")
+    assert (undo.returncode, remaining(work)) == (0, "a4 a7 b1")
+    heard = work.agent.heard_by_next_call()
+    assert "b:4 (where you wrote `b NEW4`)" in heard and "a:4" not in heard, heard
+
+
+def test_nothing_is_written_after_ctrl_c_or_a_save(box, work):
+    with asking(box) as (interrupted, answer):
+        answer(b"y\n")
+        answer(b"\x03")
+    with asking(box) as (outdated, answer):
+        answer(b"a\n")
+        work.sh("echo MINE >>b")
+        answer(b"q\n")
+    assert interrupted.returncode and outdated.returncode
+    assert remaining(work) == "a1 a4 a7 b1 b4 b7"
+
+
+def test_piped_answers_count_up_to_a_quit(box, work):
+    assert box.synapse("undo", "--last", "-p").code == 2
+    assert box.synapse("undo", "--last", "-p", stdin=b"q\n").code == 0
+    undo = box.synapse("undo", work.agent.name, "-p", "--json", stdin=b"n\ny\nq\ny\n")
+    assert [change["first"] for change in undo.json()["changes"]] == [4]
+    assert remaining(work) == "a1 a7 b1 b4 b7"
+
+
+def test_a_bad_range_stops_all(box, work):
+    for operand, code in {"a:0": 2, "a:5-4": 2, "a:4-": 2, "a:9": 2, "c:1": 2, ".:1": 2, "a:2-3": 1}.items():
+        undo = box.synapse("undo", "--last", "--", "b:1", operand)
+        assert undo.code == code, undo.text
+    assert "1, 4, 7" in undo.out
+    assert remaining(work) == "a1 a4 a7 b1 b4 b7"
+
+
+def test_a_file_with_that_very_name_wins_and_a_range_has_no_wildcards(box, work):
+    work.turn("echo new >a:1; echo new >'[ab]'; mkdir sub")
+    box.done("synapse-git", "undo", work.agent.name, "--", "../a:1", "../[ab]:1", ":/b:2-99", cwd=box.cwd / "sub")
+    assert (sorted(work.files()), remaining(work)) == (["a", "b"], "a1 a4 a7 b1")
+
+
+def test_a_path_in_the_writers_place_gets_the_right_command(box, work):
+    box.done(*advised(box.synapse("undo", "a")))
+    box.done(*advised(box.synapse("undo", "--turn", "1", "b:4")))
+    assert remaining(work) == "b1 b7"
+
+
+def test_the_command_for_a_committed_turn_keeps_the_lines_and_the_undo_is_yours(box, work):
+    work.sh("git commit -qam turn")
+    command = advised(box.synapse("undo", "--last", "--", "a:4"))
+    work.turn("true")
+    box.done(*command)
+    assert remaining(work) == "a1 a7 b1 b4 b7"
+    assert "-a NEW4" in box.synapse("diff", "you").out
+
+
+def test_an_agent_can_commit_its_undo_of_a_committed_turn(box, work):
+    work.turn("echo more >>a; echo new >new; git rm -qf b; git add .; git commit -qm turn")
+    work.turn("synapse-git undo --since 1 --committed")
+    assert not box.synapse("diff", "you").out.startswith("diff")
+    assert work.agent.run("git add . && git commit -qm back").ok
+    work.sh("git diff --exit-code HEAD~2 HEAD")
+
+
+def test_a_turn_that_landed_from_a_removed_worktree_is_undone_here(box, work):
+    work.sh("git commit -qam turn; git worktree add -q ../side")
+    work.turn("cd ../side && echo SIDE >>a && git commit -qam side")
+    work.sh("git merge -q side; git worktree remove ../side; git branch -qD side")
+    box.done(*advised(box.synapse("undo", "--last")))
+    work.sh("git diff --exit-code HEAD~")
