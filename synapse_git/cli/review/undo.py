@@ -24,6 +24,7 @@ from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import undo_patch, undo_ranges, undo_report
+from synapse_git.cli.review.other_repositories import OtherRepositories
 from synapse_git.cli.review.undo_advice import UndoAdvice
 from synapse_git.history.lines.writers import sessions_of
 from synapse_git.history.storage import replacing, turns
@@ -99,11 +100,13 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
             optional = ("ignored", "unstaged", "turns", "earlier_turn", "refused", "unchecked", "changes")
             extra = {key: answer[key] for key in optional if answer.get(key)}
             extra |= {"dry_run": True, "patch": answer.get("patch", "")} if options["dry_run"] else {}
+            extra |= target.other_repositories.document()
             document = {"writer": writer, "undone": answer["undone"], "left": answer["left"]}
             output.structure(document | extra | work_access.worktree_document(context, work))
         else:
             advice = UndoAdvice(context, work, writer, typed, target.pathspecs, bool(target.ranges))
             _print(context, work, writer, answer, advice)
+        target.other_repositories.mention()
         for root in target.other_roots:
             command = work_access.for_worktree(context, work, typed, root)
             output.message(f"It has also changed files in another checkout: {command}")
@@ -170,6 +173,7 @@ class _Target(NamedTuple):
     pathspecs: Sequence[str]
     ranges: Sequence[LineRange]
     other_roots: Sequence[str] = ()
+    other_repositories: OtherRepositories = OtherRepositories()
 
 
 def _of_all(context: Context, work: Work, writer: str, paths: Sequence[str], typed: CommandLine) -> _Target:
@@ -198,7 +202,10 @@ def _of_turns(
     work = work_access.one_of(context, work, worktrees, what, typed)
     changed = sorted({stored.path for stored in entries if stored.worktree == work.worktree})
     pathspecs, ranges = undo_ranges.parse(context, work, paths, changed)
-    return _Target(work, pathspecs, ranges, [root for root in present if root != work.tree.root])
+    kept = {name: True for name in ("dry_run", "committed", "patch") if options[name]}
+    words = ["undo", agent, *_option_words(kept)]
+    others = OtherRepositories.of(work.store, agent, first.number, words, and_later=bool(options["since"]))
+    return _Target(work, pathspecs, ranges, [root for root in present if root != work.tree.root], others)
 
 
 def _request(context: Context, target: _Target, writer: str, given: Mapping[str, object]) -> dict[str, object]:
