@@ -18,6 +18,7 @@ from pathlib import Path
 from tests.bench.measure import Row, report
 from tests.box import PROGRAMS, Box
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
 
 COMMITS = int(os.environ.get("COMMITS", "200"))
 RECENT_TURNS = 10
@@ -39,7 +40,7 @@ class Replay:
         box.cwd = self.root
         box.done("synapse-git", "install")
         box.done("synapse-git", "agents", "install", "claude", "--user")
-        self.agent = SimulatedAgent.started(box)
+        self.agent = SimulatedAgent.started(box, route=OwnProcess)
 
     def git(self, directory, *words):
         return self.box.done("git", "-C", str(directory), *words).strip()
@@ -119,7 +120,10 @@ def main(repositories):
     for repository in repositories:
         with tempfile.TemporaryDirectory(prefix="bench-") as place, Box(Path(place)) as box:
             replay = Replay(box, repository)
-            replay.run()
+            try:
+                replay.run()
+            finally:
+                replay.agent.exit()
         print(f"{repository.name}: {dict(replay.counts)}", flush=True)
         rows += replay.rows(repository.name)
     print(report(rows))

@@ -63,7 +63,7 @@ class CommittedUndo:
             return None
         is_text = not is_filtered and all(steps.is_text(blob) or not blob.mode for blob in blobs)
         reverted = self._reverted(patches, now, is_text=is_text)
-        if reverted == now and old_path == path:
+        if now in (first, reverted) and old_path == path:
             return None
         if reverted is None and not (is_text and all(blob.mode for blob in blobs)):
             self._refuse(file, "the file was changed since" if now.mode else "the file was deleted since")

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
 from typing import NamedTuple
 
 from synapse_git.changes.turns import stretches
@@ -59,7 +60,7 @@ def find(work: Work, versions: FileVersions, chosen: ChosenTurns) -> list[Commit
     for path, changes in recorded.items():
         for run in stretches.unbroken_runs(versions, changes):
             if not versions.is_same(run[0].before, run[-1].after):
-                by_path[path].append(Change(run[0].before, run[-1].after, run[0].stored))
+                by_path[path] += _by_commit(run)
     later = LaterChanges(work, versions, chosen.start)
     by_present = defaultdict[Version, list[Change]](list)
     for changes in _join_renames(by_path, later):
@@ -68,6 +69,13 @@ def find(work: Work, versions: FileVersions, chosen: ChosenTurns) -> list[Commit
             now = present_version(work, changes[0].before.path)
         by_present[now] += changes
     return [CommittedFile(changes, now) for now, changes in by_present.items()]
+
+
+def _by_commit(run: Sequence[Change]) -> Iterator[Change]:
+    """Join the changes between two commits. Those after the last commit may be undone already."""
+    for _, group in groupby(run, lambda change: change.stored and change.stored.entry.at_head):
+        changes = list(group)
+        yield Change(changes[0].before, changes[-1].after)
 
 
 def _own_change(versions: FileVersions, stored: Stored) -> Change:

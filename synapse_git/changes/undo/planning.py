@@ -36,7 +36,7 @@ from synapse_git.changes.undo.later_changes import LaterChanges
 from synapse_git.changes.undo.request import Left, Offer, Request, Updated
 from synapse_git.changes.undo.steps import Proposal, Step
 from synapse_git.changes.undo.trails import Trail
-from synapse_git.changes.undo.turn_choice import ChosenTurns
+from synapse_git.changes.undo.turn_choice import LATER, ChosenTurns
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.changes.work.separation import Selection, Strip
@@ -110,7 +110,7 @@ def plan(work: Work, request: Request) -> Plan:
     elif not (request.lists_changes or _is_rewind(work, proposal)):
         cuts = [*_cuts(proposal, began), *_bystanders(work, proposal, strip, began)]
         ties = [tie for tie in divide(work, cuts) if tie.reason not in DOUBTS or not request.ignores_names]
-        proposal.obstacles += [_obstacle(tie, turns) for tie in ties]
+        proposal.obstacles += [_obstacle(work, tie, turns) for tie in ties]
     steps = [_with_places(step, proposal) for step in proposal.steps.values()]
     changes = proposal.chosen if proposal.is_narrowed or request.lists_changes else []
     return Plan(
@@ -262,10 +262,14 @@ def _bystanders(work: Work, proposal: Proposal, strip: Strip, began: float) -> I
             )
 
 
-def _obstacle(tie: Tie, turns: ChosenTurns | None) -> Left:
+def _obstacle(work: Work, tie: Tie, turns: ChosenTurns | None) -> Left:
     if tie.reason == "unverified":
         return Left(tie.path, "unverified", detail=tie.detail)
     kept = frozenset(map(hunks.real_writer, tie.kept))
+    if LATER in kept and tie.line and (file := work.file(tie.path)):
+        present = [line for line in file.owned.lines or () if not line.removed_by]
+        for line in present[tie.line - 1 : tie.line]:
+            kept |= line.added_by
     if turns:
         return turns.built_on(tie.path, kept, tie.line, tie.detail)
     return Left(tie.path, "built_on", names_of(kept), tie.line, tie.detail)

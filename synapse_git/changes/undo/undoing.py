@@ -87,8 +87,9 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         exact = {write.step.path: _with_exact_owners(write.step, files.get(write.step.path)) for write in writes}
         written = _write(work, writes, left)
         undo_id = _record(recorder, request, written, copies, cause_of, outcome.turns)
+        carried = {step.moves_to for step in written if step.state}
         for step in (*written, *relabelled):
-            _set_owners(work, exact.get(step.path, step))
+            _set_owners(work, exact.get(step.path, step), was_clean=not step.state and step.path not in carried)
         unstaging.end([step.path for step in written])
     done, unstaged = [], []
     for path in sorted(step.path for step in written):
@@ -329,17 +330,20 @@ def _record(
 def _with_exact_owners(step: Step, file: FileWork | None) -> Step:
     """The undo of turns knows where it changes the file, but not whose the other lines are."""
     lines = file.owned.lines if file and not file.origin else None
-    if step.owned or not (step.places and step.heir and step.target and file and lines):
+    is_exact = step.places or (step.is_committed and step.target and undo_steps.is_text(step.target))
+    if step.owned or not (is_exact and step.heir and step.target and file and lines):
         return step
     content = step.target.content or b""
     texts = line_matching.split(content.replace(b"\r\n", b"\n") if file.state.stored else content)
     return step._replace(owned=file.owned._replace(lines=file_versions.written(lines, step.heir, texts, step.places)))
 
 
-def _set_owners(work: Work, step: Step) -> None:
-    """The recorder has inferred the owners from a diff. These are exact."""
+def _set_owners(work: Work, step: Step, *, was_clean: bool) -> None:
+    """The recorder has inferred the owners from a diff. These are exact. ``was_clean``: it had none before."""
     file = work.file(step.path)
-    if file and step.owned:
+    if file and step.is_committed and was_clean:
+        relabel.files(work.store, work.worktree, [step.path], lambda owner: step.heir or owner)
+    elif file and step.owned:
         lines = step.owned.lines
         if lines is None and file.is_filtered and len(step.owned.whole) == 1:  # this keeps the counts of its lines
             (owner,) = step.owned.whole

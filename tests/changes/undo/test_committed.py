@@ -112,3 +112,18 @@ def test_a_plain_undo_finds_the_commit_of_a_new_file_that_was_renamed_in_an_amen
     assert [left.why for left in repo.undo("ana", last=True).left] == ["committed"]
     undo(repo)
     assert repo.status() == [" D newer"]
+
+
+def test_the_committed_part_goes_after_a_plain_undo_took_the_rest(box):
+    repo = committed_turn(box, f"{put('line 3', 'BAD')}; echo new >new")
+    repo.run("ana", f"{put('BAD', 'WORSE')}; echo more >>new")
+    repo.run("you", LATER)
+    assert {left.why for left in repo.undo("ana", last=True).left} == {"committed"}
+    assert not undo(repo).left
+    assert (repo.read("f"), repo.status()) == (numbered() + "LATER\n", [" M f", " D new"])
+
+
+def test_a_refusal_names_your_uncommitted_edit(box):
+    repo = committed_turn(box, put("line 3", "BAD"))
+    repo.edit("you", "f", "BAD", "BAD but mended")
+    assert [(left.line, left.writers) for left in undo(repo).left] == [(3, ["you"])]

@@ -9,14 +9,14 @@ from tests.simulated_agent.agent import SimulatedAgent
 class Watched:
     """Only the paths ``committed`` are in HEAD, with lines of their own. ``earlier_work``: the person's commands."""
 
-    def __init__(self, box, committed, *earlier_work):
+    def __init__(self, box, committed, *earlier_work, **agent_options):
         self.box, self.root = box, box.cwd
         self.sh("git rm -qr .")
         for path in committed:
             box.write(path, "".join(f"{path} {number}\n" for number in range(1, 9)))
         self.sh("git add .; git commit -qm files")
         self.sh("\n".join(earlier_work))
-        self.agent = SimulatedAgent.started(box)
+        self.agent = SimulatedAgent.started(box, **agent_options)
         self.by_hand("true")
 
     def sh(self, script):

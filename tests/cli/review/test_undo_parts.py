@@ -12,6 +12,7 @@ import pytest
 
 from tests.box import PROGRAMS
 from tests.changes.undo.watched import Watched
+from tests.simulated_agent.routes import OwnProcess
 
 EDIT = "perl -pi -e 's/ ([147])$/ NEW$1/' a b"
 LOG_IN = "import os, sys; os.login_tty(os.dup(0)); os.execv(sys.argv[1], sys.argv[1:])"
@@ -19,9 +20,11 @@ LOG_IN = "import os, sys; os.login_tty(os.dup(0)); os.execv(sys.argv[1], sys.arg
 
 @pytest.fixture
 def work(box, repo):
-    watched = Watched(box, ["a", "b"])
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    watched = Watched(box, ["a", "b"], route=OwnProcess)
     watched.turn(EDIT)
-    return watched
+    yield watched
+    watched.agent.exit()
 
 
 def remaining(work):
@@ -122,6 +125,7 @@ def test_the_command_for_a_committed_turn_keeps_the_lines_and_the_undo_is_yours(
 
 def test_an_agent_can_commit_its_undo_of_a_committed_turn(box, work):
     work.turn("echo more >>a; echo new >new; git rm -qf b; git add .; git commit -qm turn")
+    work.sh("synapse-git undo --since 1 --committed; git checkout .; git clean -f")
     work.turn("synapse-git undo --since 1 --committed")
     assert not box.synapse("diff", "you").out.startswith("diff")
     assert work.agent.run("git add . && git commit -qm back").ok
