@@ -103,13 +103,14 @@ class Nothing(_Exact):
 
 
 ANSWERS: dict[str, dict[str, type[_Exact]]] = {
-    "claude": {"PreToolUse": ClaudeBefore}
+    "claude": {"PreToolUse": ClaudeBefore, "Stop": _Showing, "StopFailure": _Showing}
     | dict.fromkeys(
         ("SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure", "PostToolBatch"), ClaudeTold
     ),
-    "codex": {"PreToolUse": CodexBefore}
+    "codex": {"PreToolUse": CodexBefore, "Stop": _Showing}
     | dict.fromkeys(("SessionStart", "UserPromptSubmit", "PostToolUse"), ClaudeTold),
-    "gemini": {"BeforeTool": GeminiBefore} | dict.fromkeys(("SessionStart", "BeforeAgent", "AfterTool"), ClaudeTold),
+    "gemini": {"BeforeTool": GeminiBefore, "AfterAgent": _Showing}
+    | dict.fromkeys(("SessionStart", "BeforeAgent", "AfterTool"), ClaudeTold),
     "cursor": {"preToolUse": CursorBefore, "sessionStart": CursorTold, "postToolUse": CursorTold},
     "copilot": {"preToolUse": CopilotBefore, "sessionStart": CopilotTold, "postToolUse": CopilotTold},
 }

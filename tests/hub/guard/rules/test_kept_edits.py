@@ -112,7 +112,8 @@ def test_the_person_is_shown_that_a_turn_ends_on_another_branch(box, agent):
     assert "has moved" not in agent.run("git switch main").told
     assert "from feat to main, with the uncommitted edits in src/a.py" in shown_at_stop(agent)
     cursor = SimulatedAgent.started(box, box.cwd, program="cursor")
-    cursor.event("beforeSubmitPrompt", prompt="go back", conversation_id=cursor.session)
+    payload = cursor.recorded("start") | {"hook_event_name": "beforeSubmitPrompt", "prompt": "go back"}
+    cursor.fire("beforeSubmitPrompt", json.dumps(payload).encode())
     assert cursor.begin_command("git switch feat").ok
     sh(box, "git switch feat")
     assert "from main to feat" in cursor.end().told
