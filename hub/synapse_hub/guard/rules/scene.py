@@ -204,6 +204,7 @@ class Scene:
                 if PERSON in others and state.base and state.copy.mode != GITLINK:
                     edited.append(path)
         claims = self.claims.machine.in_worktree(here.tree())
+        claims = [claim for claim in claims if not self.claims.persons.is_typed(claim)]
         holders = {claim.owner for claim in claims if not agent_names.related(claim.owner, self.agent)}
         agents.update(agent_names.at_work(holders, self.sessions.env) if holders else ())
         hidden = hidden_files(here, edited)
