@@ -27,13 +27,13 @@ class PersonsClaims:
     def __init__(self, services: Services, sessions: Sessions) -> None:
         self._claims = services.claims
         self._sessions = sessions
-        self._person = agent_names.person(sessions.env)
+        self.name = agent_names.person(sessions.env)
         self._hub = services.hub
         self._hub.subscribe(self._on_events)
         self._claims.subscribe(self._on_team_claim_end)
 
     def is_person(self, name: str) -> bool:
-        return name == self._person
+        return name == self.name
 
     def is_typed(self, claim: Claim) -> bool:
         """Is it the person's, and not that of a running `land` or `with`?"""
@@ -67,14 +67,14 @@ class PersonsClaims:
     def note_approval(self, call: RunningCall) -> None:
         """``call`` has run, so the person has said yes to its questions."""
         approved = "\n".join(call.reasons)
-        for claim in self._claims.owned(self._person):
+        for claim in self._claims.owned(self.name):
             if _question(claim) in approved:
                 self._sessions.notices.remember(top(call.agent), [self._key(call.agent, claim)])
 
     def _on(self, here: Checkout, paths: Collection[str]) -> list[tuple[Claim, list[str]]]:
         """The person's claims that overlap ``paths``, each with those paths."""
         found = []
-        for claim in self._claims.owned(self._person):
+        for claim in self._claims.owned(self.name):
             if claim.tree not in (tree_key("", here.tree()), tree_key(here.namespace(), "")):
                 continue
             scope = Paths(claim.scope())

@@ -71,18 +71,25 @@ class Publisher:
             here = self._checkouts.at(one.root)
             if edits := [change for change in changes if _is_an_edit(change)]:
                 trespasses = (change for change in edits if not self._is_allowed(here, one.recorder, change))
-                seen = [_seen(here.spell(change.path), change) for change in trespasses]
+                seen = [self._seen(here, change) for change in trespasses]
                 self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
             self._on_changes(here, one.recorder, changes)
         return True
 
+    def _seen(self, here: Checkout, change: Change) -> Seen:
+        """Where the person works under their claim with an agent, the edits of both count as the holder's."""
+        entry, path, persons = change.entry, here.spell(change.path), self._lines.persons
+        writers = entry.writer.agents
+        agents = writers or self._lines.sessions.in_checkout(here.outer.root)
+        if any(persons.admits(agent, here, path) for agent in agents):
+            writers = (persons.name,)
+        return Seen(path, change.at, writers, restored=entry.clean and bool(entry.after.mode))
+
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: Change) -> bool:
-        """Has an agent written with the person's yes or beside the holder's lines, or only formatted those?"""
+        """Has an agent written beside the holder's lines, or only formatted what another one holds by its edits?"""
         agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
         if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
             return False
-        if all(self._lines.persons.admits(agent, here, here.spell(change.path)) for agent in agents):
-            return True
         if all(self._lines.giving_way(agent, here, recorder, [change.path]) for agent in agents):
             return True
         return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _is_layout(recorder, change)
@@ -100,8 +107,3 @@ def _is_an_edit(change: Change) -> bool:
     if entry.ignored or entry.writer.how == "git" or entry.after.mode == GITLINK:
         return False
     return (entry.is_open and not entry.was_by_git) if entry.clean else not change.known
-
-
-def _seen(path: str, change: Change) -> Seen:
-    entry = change.entry
-    return Seen(path, change.at, entry.writer.agents, restored=entry.clean and bool(entry.after.mode))

@@ -83,7 +83,7 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     if not change.by_agent:
         lines += [texts.takeover(item) for item in conflicts if item.get("quiet_s")]
     if problem and change.by_agent:
-        lines.append("The user can let it through.")
+        lines.append("The user can let it through. If they run the same command in their terminal, it shows them how.")
     elif problem:
         lines.append(f'To override (this is logged):  {OVERRIDE}="why" {change.operation.again}')
     return "\n".join(lines)
@@ -135,7 +135,7 @@ def of_revert(reverted: Reverted, root: str, *, is_refused: bool) -> str:
     way = f"To squash only this branch's work, reset to the merge base and then commit again:  {reset}"
     if not is_refused:
         return f"warning: this commit takes out {changes}\n{way}"
-    by_user = "If the user wants them taken out, they can make this commit themselves."
+    by_user = "If the user wants them taken out, they can run the same commit in their terminal."
     return f"commit refused: it would take out {changes}\n{way}\n{by_user}"
 
 

@@ -22,6 +22,7 @@ def test_one_yes_covers_the_sessions_edits_and_commits_under_that_claim(box, cla
     box.done("synapse-git", "renew", "-t", "rewrite")
     agent.run("echo more >>src/b.py")
     assert [held["task_id"] for held in box.synapse("status", "--json").json()["claims"]] == ["rewrite"]
+    box.write("src/by_hand.py")
     agent.run("git commit -qam rewrite")
     assert "foreign" not in box.done("synapse-git", "log", "--json")
     box.done("synapse-git", "release", "-t", "rewrite")
