@@ -39,6 +39,13 @@ def test_each_session_is_asked_and_keeps_off_the_others_lines(box, claude):
     assert "SCOPE_CONFLICT" in second.run("git commit -qam both", check=False).text
 
 
+def test_an_agent_is_not_told_that_the_person_is_in_its_way(box, claude):
+    claim(box)
+    agent = claude("one")
+    agent.run("git switch -c rewrite")
+    assert "refused" not in agent.heard()
+
+
 def test_a_chosen_name_still_denies(box, claude):
     claim(box, "--agent", "ana")
     assert "SCOPE_CONFLICT" in claude("one").append("src/a.py", check=False).refusal

@@ -61,6 +61,8 @@ class Briefing:
         """A session begins: what others have claimed there, except by the edits of agents that were ``introduced``."""
         others = defaultdict[str, list[Claim]](list)
         for claim in self._services.claims.in_worktree(home.tree()):
+            if self._guard.claims.persons.is_typed(claim):
+                continue  # it only asks
             is_known = claim.owner in introduced and claim.task_id.startswith(AUTOMATIC)
             if not is_known and not agent_names.related(claim.owner, agent):
                 others[claim.owner].append(claim)
