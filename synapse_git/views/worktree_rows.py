@@ -14,6 +14,8 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.views.branch_states import BranchState, OnRemote
 from synapse_git.views.replies.rows import Landing, Need, WorktreeRow, Writer
 
+PARTLY_TAKEN_BACK = "partly taken back"
+
 R = TypeVar("R", bound=WorktreeRow)
 W = TypeVar("W", bound=Writer)
 
@@ -61,7 +63,7 @@ def _progress(branch: BranchState, conflicts: Sequence[str], *, breaks: bool) ->
     if not branch.operation and (branch.remote is OnRemote.MERGED or branch.has_landed):
         done = ", ".join([*words, "merged" if branch.remote is OnRemote.MERGED else "landed"])
         if branch.is_partly_taken_back:
-            done += ", partly taken back"
+            done += f", {PARTLY_TAKEN_BACK}"
         return f"{done}; its new changes conflict with {texts.few(conflicts, 2)}" if conflicts else done
     if branch.operation:
         words.append(branch.operation)

@@ -7,11 +7,12 @@ from enum import StrEnum
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import columns
+from synapse_git.repo import mainlines
 from synapse_git.views.branch_states import OnRemote
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.overview import Agent
 from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
-from synapse_git.views.worktree_rows import is_uncertain
+from synapse_git.views.worktree_rows import PARTLY_TAKEN_BACK, is_uncertain
 
 
 class Column(StrEnum):
@@ -119,5 +120,9 @@ def operand(worktree: WorktreeRow) -> str:
 
 def merged(worktrees: Sequence[WorktreeRow]) -> list[str]:
     """A line that names `tidy`, if it would find something."""
-    number = sum(worktree.remote == OnRemote.MERGED and not worktree.agents for worktree in worktrees)
+    number = 0
+    for worktree in worktrees:
+        is_kept = PARTLY_TAKEN_BACK in worktree.progress or mainlines.is_permanent(worktree.branch)
+        if worktree.remote == OnRemote.MERGED and not worktree.agents and not is_kept:
+            number += 1
     return [f"To remove {texts.count(number, 'finished worktree')}: synapse-git tidy"] if number else []

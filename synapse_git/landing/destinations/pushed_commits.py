@@ -40,7 +40,7 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
     common_dir = here.common_dir
     log = reflogs.of(common_dir, branch.ref)
     moves = continuation.moves_since(common_dir, log, target.tip)
-    replaced = restacking.replaced_commits(common_dir, branch, main, route)
+    replaced = restacking.replaced_commits(common_dir, branch, route.base, target.tip)
     lacking = ("--cherry-pick", "--right-only", f"{branch.commit}...{target.tip}", "--not", main.commit, *replaced)
     is_new_branch = not moves and bool(reflogs.created_from(log))
     if is_new_branch and merged_branches.has_changes_of(common_dir, main.commit, target.tip):
@@ -60,10 +60,11 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
             revision = texts.shell_operand(target.short) if target.is_tracked else target.tip
             raise _lacks_commits(target, commits, combine.on_branch(here, branch, f"git merge {revision}"))
         detail = f"it has the changes of {_shown(target)}, but rewrites commits of somebody else: {_named(commits)}"
-        raise NotLanded(Reason.REMOTE, detail, _replacing(branch, target, env))
+        raise NotLanded(Reason.REMOTE, detail, _replacing(here, branch, target, env))
     if dropped:
         detail = f"a push would remove {texts.count(len(dropped), 'commit')} from {_shown(target)}: {_named(dropped)}"
-        raise NotLanded(Reason.REMOTE, detail, f"{_keeping(here, branch, route)}    {_replacing(branch, target, env)}")
+        fix = f"{_keeping(here, branch, route)}    {_replacing(here, branch, target, env)}"
+        raise NotLanded(Reason.REMOTE, detail, fix)
 
 
 def check_may_force(caller: Caller, branch: Branch, target: Target, *, could_merge: bool) -> None:
@@ -99,9 +100,10 @@ def _keeping(here: Checkout, branch: Branch, route: Route) -> str:
     return f"For new work, use another branch name: {create} && synapse-git land --pr{into} NEW_NAME"
 
 
-def _replacing(branch: Branch, target: Target, env: Mapping[str, str]) -> str:
+def _replacing(here: Checkout, branch: Branch, target: Target, env: Mapping[str, str]) -> str:
     if agent_names.by_agent(env):
-        return "If the pushed work is meant to go, ask the user"
+        command = f"synapse-git -C {texts.shell(here.root)} land --pr {texts.shell_operand(branch.name)}"
+        return f"To replace the pushed work, ask the user. This shows them how: {command}"
     words = [f"--force-with-lease={target.name}:{target.tip}", _typed_remote(target), f"{branch.name}:{target.name}"]
     return f"To replace the pushed work: git push {' '.join(map(texts.shell, words))}"
 

@@ -7,26 +7,28 @@ from __future__ import annotations
 
 from synapse_git.landing.destinations import continuation
 from synapse_git.landing.destinations.rewrites import Rewrites
-from synapse_git.landing.destinations.routing import Route
 from synapse_git.landing.model import own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.repo import earlier_tips, git, reflogs
 from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.remotes import RemoteBranch
 
 
-def replaced_commits(common_dir: str, branch: Branch, base: Branch, route: Route) -> list[str]:
-    """The newest such commits. Their ancestors may go too. Raises: CheckoutError."""
-    pushed, local_base = route.target.tip, LOCAL + route.base.name
+def replaced_commits(common_dir: str, branch: Branch, base: RemoteBranch, pushed: str) -> list[str]:
+    """The newest such commit of ``pushed``, if any. Its ancestors may go too. Raises: CheckoutError."""
+    tip, local_base = git.commit_id(common_dir, base.ref), LOCAL + base.name
+    if not tip:
+        return []
     base_tips = set[str]()
     for ref in (base.ref, local_base):
         base_tips.update(earlier_tips.of_ref(common_dir, ref)[: earlier_tips.MAX_TIPS])
-    at_stake = _commits(common_dir, pushed, f"^{branch.commit}", f"^{base.commit}")
-    once_in_base = set(_commits(common_dir, *base_tips, f"^{base.commit}"))
+    at_stake = _commits(common_dir, pushed, f"^{branch.commit}", f"^{tip}")
+    once_in_base = set(_commits(common_dir, *base_tips, f"^{tip}"))
     # The base may also have had this branch's own commits for a while.
     own = {pushed, *own_commits.made_on(common_dir, branch)}
     for commit in at_stake:
-        if commit in once_in_base and own.isdisjoint(_commits(common_dir, commit, f"^{base.commit}")):
-            return [commit] if _is_replaced(common_dir, commit, base.commit, local_base) else []
+        if commit in once_in_base and own.isdisjoint(_commits(common_dir, commit, f"^{tip}")):
+            return [commit] if _is_replaced(common_dir, commit, tip, local_base) else []
     return []
 
 

@@ -23,6 +23,12 @@ def check(here: Checkout, branch: Branch, main: Branch) -> None:
     raise NotLanded(Reason.CONFLICT, describe(part, main.name), fix, paths=[*dict(part.taken_back)])
 
 
+def notes(here: Checkout, branch: Branch, main: Branch) -> list[str]:
+    """What to say of a branch that has landed already. Raises: CheckoutError."""
+    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    return [describe(part, main.name)] if part.taken_back else []
+
+
 def why_kept(here: Checkout, branch: Branch, part: MergedPart, main: str) -> str:
     """Say why the branch is not removed, and how to let it go. ``main``: the name of its base."""
     if branch.root:
