@@ -138,3 +138,12 @@ def test_a_turn_that_landed_from_a_removed_worktree_is_undone_here(box, work):
     work.sh("git merge -q side; git worktree remove ../side; git branch -qD side")
     box.done(*advised(box.synapse("undo", "--last")))
     work.sh("git diff --exit-code HEAD~")
+
+
+def test_an_agents_undo_of_a_commit_stays_out_of_a_later_claim(box, work):
+    work.turn("git commit -qam turn")
+    box.done("synapse-git", "claim", "b", agent="ana")
+    undo = "synapse-git undo --turn 1 --committed"
+    assert "b is held by ana" in work.agent.run(undo, check=False).result.text
+    work.agent.run(f"{undo} -- a")
+    assert remaining(work) == "b1 b4 b7"
