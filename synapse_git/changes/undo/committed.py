@@ -61,15 +61,16 @@ class CommittedUndo:
         if not old_path:
             self._refuse(file, "the file was renamed again")
             return None
-        is_text = not is_filtered and all(steps.is_text(blob) or not blob.mode for blob in blobs)
+        existing = [blob for blob in blobs if blob.mode]
+        is_text = not is_filtered and all(map(steps.is_text, existing))
         reverted = self._reverted(patches, now, is_text=is_text)
         if now in (first, reverted) and old_path == path:
             return None
-        if reverted is None and not (is_text and all(blob.mode for blob in blobs)):
+        if reverted is None and not (is_text and len(existing) == len(blobs)):
             self._refuse(file, "the file was changed since" if now.mode else "the file was deleted since")
             return None
         target = reverted or now
-        paths = Paths(old_path if first.mode else "", old_path if target.mode else "", path if now.mode else "")
+        paths = Paths(_path_of(first, old_path), _path_of(target, old_path), _path_of(now, path))
         lines = None
         if is_text:
             lines = self._line_owners(paths, patches, now, reverted)
@@ -119,6 +120,10 @@ class CommittedUndo:
 
     def _refuse(self, file: CommittedFile, detail: str) -> None:
         self._proposal.obstacles.append(self._chosen.built_on(file.now.path, frozenset({LATER}), detail=detail))
+
+
+def _path_of(blob: Blob, path: str) -> str:
+    return path if blob.mode else ""
 
 
 def _earlier_mode(before: Blob, after: Blob, now: Blob) -> int:

@@ -94,6 +94,14 @@ class FileOffers:
     def offers(self) -> list[Offer]:
         return [*filter(None, [self.whole]), *self.hunks]
 
+    @property
+    def has_overwritten_lines(self) -> bool:
+        """Has somebody else removed lines that the writer had added?"""
+        for line in self._lines:
+            if line.added_by and not self._strip(line.added_by) and self._strip(line.removed_by):
+                return True
+        return False
+
     def only(self, chosen: Sequence[Offer]) -> tuple[Step, Cut]:
         """The step that undoes these hunks. The file keeps its name and mode."""
         lines = hunks.only_at([self.hunks[offer] for offer in chosen], self._lines, self._strip)

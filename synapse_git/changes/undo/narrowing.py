@@ -21,10 +21,11 @@ def apply(files: Sequence[FileOffers], request: Request, proposal: Proposal) -> 
         chosen = _by_id(files, set(request.changes))
         proposal.is_narrowed = bool(proposal.obstacles or proposal.left)
         proposal.obstacles = [place for place in proposal.obstacles if chosen.get(place.path)]
+        proposal.cuts = {path: cut for path, cut in proposal.cuts.items() if path in proposal.steps}
         proposal.left.clear()  # they were listed with the offers
     else:
         _check_ranges(files, request.lines, proposal)
-    parts = [file for file in files if not _is_all(file, chosen[file.path])]
+    parts = [file for file in files if not _is_all(file, chosen[file.path], request)]
     for file in parts:
         proposal.withdraw(file.path)
     for file in files:
@@ -38,7 +39,11 @@ def apply(files: Sequence[FileOffers], request: Request, proposal: Proposal) -> 
     proposal.is_narrowed |= bool(parts or request.lines)
 
 
-def _is_all(file: FileOffers, chosen: Sequence[Offer]) -> bool:
+def _is_all(file: FileOffers, chosen: Sequence[Offer], request: Request) -> bool:
+    """Does the file's whole undo stand? It can be tied at a place that has no hunk, and so was not chosen."""
+    is_by_hunk = request.changes or any(lines.path == file.path for lines in request.lines)
+    if is_by_hunk and file.has_overwritten_lines:
+        return file.whole in chosen
     return file.whole in chosen or chosen == file.offers
 
 

@@ -122,3 +122,34 @@ def test_half_of_a_move_does_not_drop_your_line(box, choice):
     repo.write("you", "f", "a line of mine\n" + numbered())
     repo.write("ana", "f", numbered() + "a line of mine\n")
     assert undo_at(repo, "f", 13, **choice).refused
+
+
+@BOTH
+@pytest.mark.parametrize("written", ["first try", "line 3\nfirst try"])
+def test_a_tie_holds_only_its_own_hunk(box, choice, written):
+    repo = started(box, {"f": numbered()})
+    repo.edit("ana", "f", "line 3", written)
+    repo.edit("you", "f", "first try", "first try, mended")
+    expected = repo.read("f")
+    repo.edit("ana", "f", "line 9", "BAD")
+    assert undo_at(repo, "f", 3, 4, **choice).refused
+    undo_at(repo, "f", 9, 10, **choice)
+    assert repo.read("f") == expected
+
+
+@BOTH
+def test_files_without_hunks_are_chosen_whole(box, choice):
+    repo = started(box, {"f": numbered(), "gone": "gone\n", "image": "\0old", "tool": "tool\n"})
+    repo.run("ana", "git mv f g; rm gone; printf '\\0new' >image; chmod +x tool; echo new >new")
+    offers = repo.undo("ana", lists_changes=True, **choice).changes
+    assert [offer.path for offer in offers] == ["g", "gone", "image", "new", "tool"]
+    repo.undo("ana", changes=[offer.id for offer in offers[::2]], **choice)
+    assert repo.status() == [" D gone", "?? new"]
+
+
+@BOTH
+def test_the_last_entry_of_a_json_file_goes_with_its_comma(box, choice):
+    repo = started(box, {"f.json": '{\n "a": 1,\n "b": 2,\n "c": 3\n}'})
+    repo.write("ana", "f.json", '{\n "a": 0,\n "b": 2,\n "c": 3,\n "d": 4\n}')
+    undo_at(repo, "f.json", 5, **choice)
+    assert repo.read("f.json") == '{\n "a": 0,\n "b": 2,\n "c": 3\n}'
