@@ -2,5 +2,5 @@
 
 A seed draws a world (`worlds`) and then steps (`steps`). They run through the command line and the installed hooks,
 with real hubs. Every line that somebody writes has a unique mark, and each branch's base is recorded when it is made.
-The seven `properties` use only those facts and Git (`oracle`). Nothing here imports the product.
+The `properties` use only those facts and Git (`oracle`). Nothing here imports the product.
 """

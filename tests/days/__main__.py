@@ -31,7 +31,7 @@ def main() -> int:
         print(report.summary(outcomes))
         return _INTERRUPTED
     print(report.summary(outcomes))
-    return int(any(one.finding for one in outcomes) or bool(report.mostly_refused(report.total(outcomes))))
+    return int(any(outcome.findings for outcome in outcomes) or bool(report.mostly_refused(report.total(outcomes))))
 
 
 def _arguments() -> argparse.Namespace:
@@ -41,6 +41,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, default=1, help="how many days are played at once")
     parser.add_argument("--release", default="", metavar="COMMIT", help="play against this earlier release")
     parser.add_argument("--verbose", action="store_true", help="also print the scripts of days that pass")
+    parser.add_argument("--basic", action="store_true", help="draw only the basic steps, as most fixed days do")
     given = parser.parse_args()
     if not given.seeds and not given.minutes:
         parser.error("give a SEED or --minutes")
@@ -68,7 +69,8 @@ def _play_all(given: argparse.Namespace, directory: Path, outcomes: list[Outcome
         while True:
             for seed in itertools.islice(seeds, given.jobs - len(running)):
                 ours, theirs = multiprocessing.Pipe(duplex=False)
-                running[ours] = multiprocessing.get_context("fork").Process(target=_job, args=(seed, directory, theirs))
+                job = (seed, directory, given.basic, theirs)
+                running[ours] = multiprocessing.get_context("fork").Process(target=_job, args=job)
                 running[ours].start()
                 theirs.close()
             if not running:
@@ -77,7 +79,7 @@ def _play_all(given: argparse.Namespace, directory: Path, outcomes: list[Outcome
                 outcome = pipe.recv()
                 running.pop(pipe).join()
                 outcomes.append(outcome)
-                is_shown = outcome.finding or given.verbose
+                is_shown = outcome.findings or given.verbose
                 print(report.script(outcome) if is_shown else report.headline(outcome), flush=True)
     finally:
         for process in running.values():
@@ -86,9 +88,9 @@ def _play_all(given: argparse.Namespace, directory: Path, outcomes: list[Outcome
             process.join()
 
 
-def _job(seed: int, directory: Path, pipe: Connection) -> None:
+def _job(seed: int, directory: Path, basic: bool, pipe: Connection) -> None:
     try:
-        pipe.send(play(seed, directory))
+        pipe.send(play(seed, directory, basic=basic))
     except KeyboardInterrupt:
         sys.exit(_INTERRUPTED)
 

@@ -9,11 +9,12 @@ import textwrap
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
-from tests.days import limits, snapshot
+from tests.days import limits, marks, questions, snapshot
 from tests.days.exemptions import Exemption
-from tests.days.facts import Act, Actor, Facts, Kind, Turn
+from tests.days.facts import Act, Actor, Facts, Kind, Part, Turn
 from tests.days.limits import Finding
 from tests.days.machine import Machine, Result
 from tests.days.project import Project
@@ -28,7 +29,7 @@ _FIRST_PAUSE_S = 0.1
 
 
 class Violation(Exception):
-    """A property does not hold. It ends the day."""
+    """A property does not hold. It ends the day, except in `Day.going_on`."""
 
     def __init__(self, finding: Finding) -> None:
         self.finding = finding
@@ -46,6 +47,7 @@ class Day:
         self.sessions: list[Session] = []
         self.focus = project.machines[0].clone
         self.script: list[str] = []
+        self.findings: list[Finding] = []
         self.counts = Counter[tuple[str, str]]()
         self.now = snapshot.take(project.machines, project.servers)
         self._watchers = watchers
@@ -79,18 +81,43 @@ class Day:
 
     def perform(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[bool], Call]) -> Act:
         """Record and check what ``do`` does. It gets the person's answer, in case a hook asks."""
-        self.note(f"{actor.name} in {root.relative_to(self.project.top)}$ {command}")
-        began = time.time()
-        call = do(self.chance(_SAYS_YES))
-        before, self.now = self.now, snapshot.take(self.project.machines, self.project.servers)
-        act = Act(actor, root, command, kind, call, before, self.now, began)
-        self._note_outcome(act)
-        self._name_new_branches(act)
-        self._note_paths(before)
-        self._note_paths(self.now)
-        for watcher in self._watchers:
-            watcher(self, act)
+        act = self._record(actor, root, command, kind, do)
+        self._watch(act)
         return act
+
+    def run_parts(self, session: Session, parts: Sequence[Part]) -> list[Act]:
+        """Play one call of an agent, and return an act for each part that ran.
+
+        The hooks see one line, joined with ``&&``. The oracle also sees the states between its parts.
+        """
+        line = " && ".join(part.command for part in parts if not part.by_person)
+        states = [self.now]
+
+        def run() -> Result:
+            whole = Result(0)
+            for part in parts:
+                if part.by_person:
+                    self.note(f"    # meanwhile, {session.machine.name}$ {part.command}")
+                    session.machine.output(part.command, session.root)
+                else:
+                    result = session.shell(part.command)
+                    whole = Result(result.code, whole.out + result.out, whole.err + result.err)
+                if whole.code or part is parts[-1]:
+                    break
+                states.append(snapshot.take(self.project.machines, self.project.servers))
+            return whole
+
+        joined = self._record(
+            session, session.root, line, Kind.GIT, lambda yes: session.bash_with(line, run, says_yes=yes)
+        )
+        acts = []
+        for part, (before, after) in zip(parts, itertools.pairwise([*states, self.now]), strict=False):
+            actor, call = session, joined.call
+            if part.by_person:
+                actor, call = session.machine, Call(Result(0))
+            acts.append(Act(actor, session.root, part.command, part.kind, call, before, after, joined.began))
+            self._watch(acts[-1])
+        return acts
 
     def query(self, machine: Machine, arguments: str, root: Path | None = None) -> Result:
         """Ask the product for JSON. This changes nothing, so it is not in the script."""
@@ -129,11 +156,58 @@ class Day:
 
     def fail(self, kind: str, detail: str, said: str = "", paths: Sequence[str] | set[str] = ()) -> None:
         """Raises: Violation, unless a stated limit covers the finding."""
+        circumstances = self.facts.circumstances
+        for circumstance in sorted({circumstances[mark] for mark in marks.find(detail) & circumstances.keys()}):
+            detail += f" ({circumstance})"
         finding = Finding(kind, detail, said, paths)
         limit = limits.excuse(self.world, finding)
         if limit is None:
             raise Violation(finding)
         self.count("limit", limit)
+
+    @contextmanager
+    def going_on(self) -> Iterator[None]:
+        """Record a violation in this block, and go on after it. For checks that leave the facts true."""
+        try:
+            yield
+        except Violation as violation:
+            finding = violation.finding
+            if all(earlier[:2] != finding[:2] for earlier in self.findings):
+                self.findings.append(finding)
+                self.note(f"    # VIOLATION: {finding.kind}: {finding.detail}")
+
+    def _record(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[bool], Call]) -> Act:
+        self.note(f"{actor.name} in {root.relative_to(self.project.top)}$ {command}")
+        began = time.time()
+        call = do(self.chance(_SAYS_YES))
+        before, self.now = self.now, snapshot.take(self.project.machines, self.project.servers)
+        act = Act(actor, root, command, kind, call, before, self.now, began)
+        self._note_outcome(act)
+        if isinstance(actor, Session):
+            self._count_call(act)
+        return act
+
+    def _watch(self, act: Act) -> None:
+        self._name_new_branches(act)
+        self._note_paths(act.before)
+        self._note_paths(act.after)
+        for watcher in self._watchers:
+            watcher(self, act)
+
+    def _count_call(self, act: Act) -> None:
+        """Count refusals and questions. Only a call that ran shows what was at stake."""
+        self.count("rate", "calls")
+        self.count("rate", "calls, refused", not act.call.ran and not act.call.asked)
+        self.count("rate", "calls, with a question", act.call.asked)
+        if not act.call.asked or not act.call.ran:
+            return
+        if self.facts.claimed & act.paths:
+            self.count("rate", "questions that the person's claim called for")
+            return
+        self.count("rate", "questions answered yes")
+        if questions.is_needless(self.oracle, act, self.facts.given_up):
+            self.count("rate", "questions answered yes, needless")
+            self.note("    # the question was needless")
 
     def _note_outcome(self, act: Act) -> None:
         if act.call.asked:
@@ -152,6 +226,7 @@ class Day:
     def _name_new_branches(self, act: Act) -> None:
         """A detached worktree that is put on a new branch keeps its base."""
         for worktree in act.after.worktrees.values():
+            self.facts.started_at.setdefault(worktree.name, worktree.head)
             base = self.facts.bases.get(worktree.root.name)
             if base and worktree.branch and worktree.branch not in self.world.flow.bases:
                 self.facts.bases.setdefault(worktree.branch, base)

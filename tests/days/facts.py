@@ -5,6 +5,7 @@ from __future__ import annotations
 import enum
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.days.machine import Machine
 from tests.days.marks import NONE, Marks, Order, union
@@ -24,6 +25,14 @@ class Kind(enum.Enum):
 
 Actor = Machine | Session
 """A machine stands for its person."""
+
+
+class Part(NamedTuple):
+    """One command of a joined line, or one that the person runs during that line."""
+
+    command: str
+    kind: Kind = Kind.GIT
+    by_person: bool = False
 
 
 @dataclass(frozen=True)
@@ -71,12 +80,17 @@ class Act:
         """The marks that went from one file of its worktree to another."""
         return self.touched - self.added - self.removed
 
+    @property
+    def paths(self) -> set[str]:
+        """The files of its worktree that have changed."""
+        return self.before.worktrees[self.root].differences(self.after.worktrees[self.root])
+
     def _in_files(self, snapshot: Snapshot) -> Marks:
         worktree = snapshot.worktrees.get(self.root)
         return worktree.marks if worktree else NONE
 
 
-@dataclass
+@dataclass(eq=False)
 class Turn:
     """``either``: marks that its discards and resolutions touched. Git wrote those, but at the agent's wish.
 
@@ -84,6 +98,10 @@ class Turn:
     ``withdrawn``: marks that it wrote, and removed again after they were committed.
     ``earlier``: the content of each file before the turn first changed it, or None if there was no such file.
     ``disturbed_by``: the first act that changed or committed one of those files, and was no write of this turn.
+    ``overwritten_by``: the same, if commits do not count.
+    ``common_lines``: how many lines without a mark it has added, not counting blank ones.
+    ``has_a_save``: the person has changed a file of its worktree while it ran.
+    ``doubtable``: the files about which it has given cause for doubt.
     ``agent`` and ``number`` are what the product calls the turn, once it has ended.
     """
 
@@ -96,6 +114,10 @@ class Turn:
     withdrawn: Marks = NONE
     earlier: dict[str, str | None] = field(default_factory=dict)
     disturbed_by: Act | None = None
+    overwritten_by: Act | None = None
+    common_lines: int = 0
+    has_a_save: bool = False
+    doubtable: set[str] = field(default_factory=set)
     agent: str = ""
     number: int = 0
 
@@ -129,6 +151,14 @@ class Facts:
     ``makers``: all who have ever made a change, such as ``-old_0003``, on a machine.
     ``writers``: those of them whose change it can be now, in a worktree.
     ``moved_by``: the marks that each has taken to another file.
+    ``started_at``: the first commit at which each branch or detached worktree was seen.
+    ``removers``: all who have ever taken a mark out of the files.
+    ``rejected``: the uncommitted marks that a person has removed, and not brought back.
+    ``corrected``: for a mark of a person, the agent whose line it has replaced.
+    ``unmarked_by``: who has changed a file's layout or its lines without a mark.
+    ``doubtable``: the marks whose writer may be in doubt.
+    ``claimed``: the files on which a person holds a typed claim.
+    ``circumstances``: what a finding says about a mark, such as that it was saved during a call.
     """
 
     bases: dict[str, str] = field(default_factory=dict)
@@ -146,6 +176,14 @@ class Facts:
     makers: dict[tuple[Machine, str], set[Actor]] = field(default_factory=dict)
     writers: dict[tuple[Path, str], set[Actor]] = field(default_factory=dict)
     moved_by: dict[Actor, Marks] = field(default_factory=dict)
+    started_at: dict[str, str] = field(default_factory=dict)
+    removers: dict[str, set[Actor]] = field(default_factory=dict)
+    rejected: Marks = NONE
+    corrected: dict[str, str] = field(default_factory=dict)
+    unmarked_by: dict[str, set[Actor]] = field(default_factory=dict)
+    doubtable: Marks = NONE
+    circumstances: dict[str, str] = field(default_factory=dict)
+    claimed: set[str] = field(default_factory=set)
     losses: list[Loss] = field(default_factory=list)
 
     def movers(self, mark: str) -> set[Actor]:

@@ -11,6 +11,8 @@ Marks = frozenset[str]
 Order = tuple[str, ...]
 """The marks of one file, from top to bottom."""
 NONE: Marks = frozenset()
+COMMON_LINE = "pass"
+"""Anybody may write this line, any number of times. It has no mark."""
 _MARK = re.compile(r"\b[a-z]+[0-9]*_[0-9]{4}\b")
 
 

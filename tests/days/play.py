@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import random
+import sys
 import tempfile
 import traceback
 from collections import Counter
@@ -14,72 +15,92 @@ from tests.days import project, worlds
 from tests.days.day import Day, Violation
 from tests.days.limits import Finding
 from tests.days.properties import WATCHERS
-from tests.days.steps import STEPS, branches, evening
-from tests.days.steps.drawing import Impossible, Theme
+from tests.days.steps import MODULES, STEPS, branches, evening, obeying, ordinary
+from tests.days.steps.drawing import Impossible, Play, Step, Theme
+from tests.days.worlds import Mix
 
-STEPS_A_DAY = 36
+STEPS_A_DAY = {Mix.ORDINARY: 72, Mix.VARIED: 48, Mix.BASIC: 36}
 _EMPHASIS = 6
 
 
 class Outcome(NamedTuple):
-    """``counts``: by table and name. ``finding``: the violation that ended the day."""
+    """``counts``: by table and name. ``findings``: the violations, in order."""
 
     seed: int
+    mix: Mix
     script: list[str]
     counts: Counter[tuple[str, str]]
-    finding: Finding | None
+    findings: list[Finding]
 
 
-def play(seed: int, programs: Path) -> Outcome:
-    """Leaves no process and no file behind."""
-    world = worlds.draw(seed)
+def play(seed: int, programs: Path, *, basic: bool = False, steps: int = 0) -> Outcome:
+    """Play a day, or only its first ``steps`` and its evening. Leaves no process and no file behind."""
+    world = worlds.draw(seed, basic=basic)
     with tempfile.TemporaryDirectory(prefix="", dir=programs.parent, ignore_cleanup_errors=True) as top:
         try:
             with project.built(world, Path(top), programs) as built:
                 day = Day(seed, built, WATCHERS)
-                finding = _play(day, seed)
+                _play(day, seed, steps or STEPS_A_DAY[world.mix])
         except Exception:  # noqa: BLE001 - one world that cannot be built must not end a long run
-            return Outcome(seed, [], Counter(), Finding("the world was not built", str(world), traceback.format_exc()))
+            finding = Finding("the world was not built", str(world), traceback.format_exc())
+            return Outcome(seed, world.mix, [], Counter(), [finding])
     day.counts.update(world.names.items())
     script = [line.replace(top, "$DAY") for line in day.script]
-    return Outcome(seed, [f"# seed {seed}. {world}", *script], day.counts, finding)
+    return Outcome(seed, world.mix, [f"# seed {seed}, {world.mix.value}. {world}", *script], day.counts, day.findings)
 
 
 def theme_of(seed: int) -> Theme:
     return random.Random(f"{seed} theme").choice(list(Theme))
 
 
-def _play(day: Day, seed: int) -> Finding | None:
+def _weights(day: Day, seed: int) -> dict[Play, float]:
+    if day.world.mix is Mix.ORDINARY:
+        return ordinary.WEIGHTS
     theme = theme_of(seed)
     day.count("theme", theme.value)
-    weights = [one.weight * (_EMPHASIS if theme in one.themes else 1) for one in STEPS.values()]
+    weights = {}
+    # A module's steps are registered when it is first imported, so a new import would reorder them.
+    for step in sorted(STEPS.values(), key=_position):
+        if step.is_basic or day.world.mix is Mix.VARIED:
+            weights[step.play] = step.weight * (_EMPHASIS if theme in step.themes else 1)
+    return weights
+
+
+def _position(step: Step) -> int:
+    return MODULES.index(sys.modules[step.play.__module__])
+
+
+def _play(day: Day, seed: int, steps: int) -> None:
+    weights = _weights(day, seed)
     try:
         day.note("\n# morning")
         with contextlib.suppress(Impossible):
             branches.start_a_branch(day)
-        for number in range(1, STEPS_A_DAY + 1):
+        for number in range(1, steps + 1):
             day.dice.seed(f"{seed} {number}")
             _play_a_step(day, number, weights)
+            for session in list(day.facts.open_turns):
+                obeying.obey_notices(day, session)
         day.note("\n# evening")
         evening.finish(day)
     except Violation as violation:
-        return violation.finding
+        day.findings.append(violation.finding)
     except Exception as error:  # noqa: BLE001 - its seed and script are needed too
-        return Finding("the simulation failed", repr(error), traceback.format_exc())
+        day.findings.append(Finding("the simulation failed", repr(error), traceback.format_exc()))
     finally:
         for session in day.sessions:
             session.kill()
-    return None
 
 
-def _play_a_step(day: Day, number: int, weights: list[float]) -> None:
+def _play_a_step(day: Day, number: int, weights: dict[Play, float]) -> None:
     """Draw until a step has done something."""
     while True:
-        [name] = day.dice.choices(list(STEPS), weights)
+        [drawn] = day.dice.choices(list(weights), list(weights.values()))
+        name = drawn.__name__
         day.note(f"\n# {number}. {name.replace('_', ' ')}")
         length = len(day.script)
         try:
-            STEPS[name].play(day)
+            drawn(day)
         except Impossible:
             if len(day.script) == length:
                 day.script.pop()

@@ -17,6 +17,9 @@ _MEMORY = "/dev/shm"
 _LEFT_OUT = {"gh", "glab", "claude", "codex", "copilot", "cursor-agent", "gemini", "grok", "opencode", "pi", "qwen"}
 # `tests.releases` imports the product, so it runs in a process of its own.
 _INSTALL = "import sys, pathlib, tests.releases as r; r.Installation(pathlib.Path(sys.argv[1]), sys.argv[2])"
+# Stand-ins for a project's tools. The formatter mends a line's spacing, and adds a blank line.
+_TOOLS = dict.fromkeys(("pytest", "npm", "go", "cargo", "mise"), "true")
+_TOOLS["black"] = r"""find "$@" -name '*.py' -exec perl -pi -e 's/,(\w+\))$/, $1\n/' {} +"""
 
 
 @contextmanager
@@ -32,6 +35,10 @@ def installed(release: str = "") -> Iterator[Path]:
         found = _system_tools() | {"synapse-git": product / "synapse-git"}
         for name, file in found.items():
             (programs / name).symlink_to(file)
+        for name, script in _TOOLS.items():
+            (programs / name).unlink(missing_ok=True)
+            (programs / name).write_text(f"#!/bin/sh\n{script}\n")
+            (programs / name).chmod(0o755)
         yield programs
 
 

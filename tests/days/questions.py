@@ -49,3 +49,15 @@ def _files(oracle: Oracle, act: Act) -> dict[str, Marks]:
     for path, blob in worktree.index.items():
         files[path] = files.get(path, marks.NONE) | oracle.marks(blob)
     return files
+
+
+def is_needless(oracle: Oracle, act: Act, given_up: Marks) -> bool:
+    """Did the call leave others' lines alone? None went, was committed, or changed branches."""
+    gone = act.before.all_marks(oracle) - act.after.all_marks(oracle) - given_up
+    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    uncommitted = before.marks - oracle.marks(before.head)
+    touched = gone | (uncommitted & (act.removed | oracle.marks(after.head)))
+    touched |= act.removed - oracle.history(after.head)
+    if before.branch != after.branch:
+        touched |= uncommitted
+    return all(marks.writer(mark) == act.actor.name for mark in touched)

@@ -18,17 +18,29 @@ _CHANCES = {
     "worktrees that tidy could remove": "worktrees that tidy could remove, kept",
 }
 _MIN_CHANCES = 5
+_VIOLATED = "days, with a violation"
+# Each is a part of the count that is named before its comma.
+_SHARES = (
+    _VIOLATED,
+    "turns during which nobody saved, with doubt",
+    "calls, with a question",
+    "questions answered yes, needless",
+    *_CHANCES.values(),
+)
 
 
 def headline(outcome: Outcome) -> str:
-    if outcome.finding is None:
-        return f"seed {outcome.seed}: ok"
-    return f"seed {outcome.seed}: {outcome.finding.kind}: {outcome.finding.detail}"
+    lines = [_title(outcome, finding) for finding in outcome.findings]
+    return "\n".join(lines) or f"seed {outcome.seed}: ok"
 
 
 def script(outcome: Outcome) -> str:
-    said = textwrap.indent(outcome.finding.said.strip(), "    ") if outcome.finding else ""
-    return "\n".join([*outcome.script, "", headline(outcome), said])
+    lines = [*outcome.script, ""]
+    for finding in outcome.findings:
+        lines += [_title(outcome, finding), textwrap.indent(finding.said.strip(), "    ")]
+    if not outcome.findings:
+        lines.append(headline(outcome))
+    return "\n".join(lines)
 
 
 def total(outcomes: Sequence[Outcome]) -> Counts:
@@ -44,17 +56,43 @@ def mostly_refused(counts: Counts) -> list[str]:
 
 
 def summary(outcomes: Sequence[Outcome]) -> str:
-    counts = total(outcomes)
-    expected = {**worlds.ROWS, "theme": (), "step": STEPS, "property": (), "rate": (), "limit": limits.LIMITS}
+    """Ordinary days and the others each have a column."""
+    ordinary = _with_days([outcome for outcome in outcomes if outcome.mix is worlds.Mix.ORDINARY])
+    others = _with_days([outcome for outcome in outcomes if outcome.mix is not worlds.Mix.ORDINARY])
+    counts = ordinary + others
+    expected = {**worlds.ROWS, "theme": (), "step": STEPS, "form": (), "skipped": (), "property": (), "rate": ()}
+    expected["limit"] = limits.LIMITS
     expected["exemption"] = [exemption.value for exemption in Exemption]
     lines = []
     for table, names in expected.items():
-        counted = sorted(name for one, name in counts if one == table and name not in names)
-        lines.append(table)
-        lines += [f"{counts[table, name]:8}  {name}" for name in (*names, *counted)]
-    failed = sorted((one for one in outcomes if one.finding), key=lambda one: (one.finding.kind, one.seed))
-    steps = sum(counts["step", name] for name in STEPS)
-    lines += ["", *map(headline, failed)]
+        counted = sorted(name for heading, name in counts if heading == table and name not in names)
+        lines.append(f"ordinary  others  {table.upper()}")
+        for name in (*names, *counted):
+            lines.append(f"{ordinary[table, name]:8}{others[table, name]:8}  {name}")
+    lines.append("")
+    lines += [headline(outcome) for outcome in outcomes if outcome.findings]
     lines += [f"most were refused: {name}" for name in mostly_refused(counts)]
-    lines.append(f"{len(outcomes)} days, {steps} steps, {len(failed)} with a violation")
+    lines.append(f"{'ordinary':>24}{'others':>24}")
+    for name in _SHARES:
+        lines.append(f"{_share(ordinary, name):>24}{_share(others, name):>24}  {name}")
+    steps = sum(count for (table, _), count in counts.items() if table == "step")
+    lines.append(f"{len(outcomes)} days, {steps} steps, {counts['rate', _VIOLATED]} with a violation")
     return "\n".join(lines)
+
+
+def _title(outcome: Outcome, finding: limits.Finding) -> str:
+    return f"seed {outcome.seed}: {finding.kind}: {finding.detail}"
+
+
+def _with_days(outcomes: Sequence[Outcome]) -> Counts:
+    counts = total(outcomes)
+    counts["rate", "days"] = len(outcomes)
+    counts["rate", _VIOLATED] = sum(bool(outcome.findings) for outcome in outcomes)
+    return counts
+
+
+def _share(counts: Counts, name: str) -> str:
+    part, whole = counts["rate", name], counts["rate", name.partition(",")[0]]
+    if not whole:
+        return "0 of 0"
+    return f"{part} of {whole}, {100 * part / whole:.1f} %"

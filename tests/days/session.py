@@ -8,13 +8,16 @@ import select
 import subprocess
 import sys
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from tests.days.machine import TIMEOUT_S, Machine, Result, kill_group
 
 _PROCESS = Path(__file__).with_name("agent_process.py")
+_DECLINED = "The user doesn't want to proceed with this tool use."
 
 
 class Reply(NamedTuple):
@@ -22,6 +25,7 @@ class Reply(NamedTuple):
 
     decision: str
     text: str
+    for_model: str = ""
 
 
 class Call(NamedTuple):
@@ -35,13 +39,19 @@ class Call(NamedTuple):
 
 
 class Session:
-    """It stays in the worktree ``root``. ``name`` is ours, for marks; the hub gives it another."""
+    """It stays in the worktree ``root``. ``name`` is ours, for marks; the hub gives it another.
+
+    ``heard``: the notices and denials that reached the model, and that it has not acted on yet.
+    """
 
     def __init__(self, name: str, machine: Machine, root: Path) -> None:
         self.name = name
         self.machine = machine
         self.root = root
         self._id = str(uuid.uuid4())
+        self.heard: list[str] = []
+        self._subagent: dict[str, str] = {}
+        self._transcript = machine.home / f".claude/projects/{self._id}.jsonl"
         self._hooks = json.loads((machine.home / ".claude/settings.json").read_text())["hooks"]
         env = machine.env | {"CLAUDECODE": "1", "CLAUDE_PROJECT_DIR": str(root), "CLAUDE_CODE_SESSION_ATTENDED": "1"}
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
@@ -49,10 +59,26 @@ class Session:
         self._process = subprocess.Popen(command, cwd=root, env=env, start_new_session=True, **pipes)
 
     def bash(self, command: str, *, says_yes: bool) -> Call:
-        def run() -> Result:
-            return self._run(command, variables={"CLAUDE_CODE_SESSION_ID": self._id})
+        return self.bash_with(command, lambda: self.shell(command), says_yes=says_yes)
 
+    def bash_with(self, command: str, run: Callable[[], Result], *, says_yes: bool) -> Call:
+        """Show ``command`` to the hooks, and call ``run`` between them."""
         return self._call("Bash", {"command": command}, run, says_yes)
+
+    def shell(self, command: str) -> Result:
+        """Run a command as the agent's child, without hooks."""
+        return self._run(command, variables={"CLAUDE_CODE_SESSION_ID": self._id})
+
+    @contextmanager
+    def subagent(self) -> Iterator[None]:
+        """The calls in this block are those of a new subagent."""
+        self._subagent = {"agent_id": f"a{uuid.uuid4().hex[:16]}", "agent_type": "general-purpose"}
+        self.event("SubagentStart")
+        try:
+            yield
+        finally:
+            self.event("SubagentStop", stop_hook_active=False, last_assistant_message="Done.")
+            self._subagent = {}
 
     def edit(self, path: str, old: str, new: str, *, says_yes: bool) -> Call:
         """Replace text with the Edit tool. Without ``old``, make the file with the Write tool."""
@@ -72,13 +98,15 @@ class Session:
         """Run the hooks of one event."""
         payload = {
             "session_id": self._id,
-            "transcript_path": f"{self.machine.home}/.claude/projects/{self._id}.jsonl",
+            "transcript_path": str(self._transcript),
             "cwd": str(self.root),
             "permission_mode": "default",
             "hook_event_name": name,
+            **self._subagent,
         }
         commands = self._commands(name, fields.get("tool_name", ""))
         replies = [_reply(self._run(command, json.dumps(payload | fields))) for command in commands]
+        self.heard += [reply.for_model for reply in replies if reply.for_model]
         decision = next((reply.decision for reply in replies if reply.decision), "")
         return Reply(decision, "".join(reply.text for reply in replies))
 
@@ -91,6 +119,8 @@ class Session:
         before = self.event("PreToolUse", **about)
         asked = before.decision == "ask"
         question = before.text if asked else ""
+        if asked and not says_yes:
+            self._log_decline(about["tool_use_id"])
         if before.decision == "deny" or (asked and not says_yes):
             return Call(Result(1), ran=False, asked=asked, told=before.text, question=question)
         result = run()
@@ -100,6 +130,17 @@ class Session:
             after = self.event("PostToolUse", **about, tool_response={"stdout": result.out, "stderr": result.err})
         batch = self.event("PostToolBatch", tool_calls=[about])
         return Call(result, asked=asked, told=before.text + after.text + batch.text, question=question)
+
+    def _log_decline(self, call_id: str) -> None:
+        """Write the person's no to the transcript. No hook reports it."""
+        file = self._transcript
+        if self._subagent:
+            file = file.with_suffix("") / f"subagents/agent-{self._subagent['agent_id']}.jsonl"
+        result = {"type": "tool_result", "tool_use_id": call_id, "is_error": True, "content": _DECLINED}
+        entry = {"type": "user", "timestamp": datetime.now(UTC).isoformat(), "message": {"content": [result]}}
+        file.parent.mkdir(parents=True, exist_ok=True)
+        with file.open("a") as log:
+            print(json.dumps(entry), file=log)
 
     def _commands(self, event: str, tool: str) -> list[str]:
         """Hooks that run in the background only wake an idle session, and are left out."""
@@ -122,10 +163,13 @@ class Session:
 
 def _reply(result: Result) -> Reply:
     if result.code == 2:
-        return Reply("deny", result.err)
+        return Reply("deny", result.err, result.err)
     document = result.json() if result.out.startswith("{") else {}
     answer = document.get("hookSpecificOutput", {})
     texts = [answer.get("permissionDecisionReason"), answer.get("additionalContext"), document.get("systemMessage")]
     text = "".join(f"{one}\n" for one in texts if one) + result.err
     decision = answer.get("permissionDecision")
-    return Reply(decision if decision in ("ask", "deny") else "", text)
+    for_model = answer.get("additionalContext", "")
+    if decision == "deny":
+        for_model = answer["permissionDecisionReason"]
+    return Reply(decision if decision in ("ask", "deny") else "", text, for_model)

@@ -18,16 +18,16 @@ SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839, 1000)
 @pytest.fixture(scope="module")
 def outcome_of():
     with programs.installed() as directory:
-        yield functools.cache(lambda seed: play(seed, directory))
+        yield functools.cache(lambda seed: play(seed, directory, basic=True))
 
 
 def can_be_played(seed):
-    return worlds.draw(seed).names["attributes"] != "LFS" or shutil.which("git-lfs")
+    return worlds.draw(seed, basic=True).names["attributes"] != "LFS" or shutil.which("git-lfs")
 
 
 @pytest.mark.parametrize("row", worlds.ROWS)
 def test_the_seeds_cover_every_value(row):
-    assert {worlds.draw(seed).names[row] for seed in SEEDS} == set(worlds.ROWS[row])
+    assert {worlds.draw(seed, basic=True).names[row] for seed in SEEDS} == set(worlds.ROWS[row])
 
 
 def test_the_seeds_cover_every_theme():
@@ -39,7 +39,7 @@ def test_a_day_violates_no_property(outcome_of, seed):
     if not can_be_played(seed):
         pytest.skip("needs git-lfs")
     outcome = outcome_of(seed)
-    assert outcome.finding is None, report.script(outcome)
+    assert not outcome.findings, report.script(outcome)
 
 
 def test_the_days_exercise_every_property_and_are_not_mostly_refused(outcome_of):

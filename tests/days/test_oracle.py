@@ -36,8 +36,8 @@ def test_a_fixed_day_catches_a_substituted_command(command, substitute, seed, ki
         program.unlink()
         program.write_text(_WRAPPER.format(command=command, substitute=substitute, product=product))
         program.chmod(0o755)
-        outcome = play(seed, directory)
-    assert outcome.finding and outcome.finding.kind == kind, report.script(outcome)
+        outcome = play(seed, directory, basic=True)
+    assert outcome.findings and outcome.findings[0].kind == kind, report.script(outcome)
 
 
 @pytest.mark.parametrize(

@@ -2,8 +2,17 @@
 
 from __future__ import annotations
 
+import enum
 import random
 from typing import NamedTuple
+
+
+class Mix(enum.Enum):
+    """Which steps a day draws. New steps stay out of ``BASIC``, so its seeds keep their scripts."""
+
+    ORDINARY = "ordinary"
+    VARIED = "varied"
+    BASIC = "basic"
 
 
 class Flow(NamedTuple):
@@ -67,6 +76,7 @@ LAYOUTS = {
 AGENTS = {"one": 1, "two": 2, "three": 3}
 MACHINES = {"alone": ("ann",), "a team": ("ann", "bob")}
 
+# The first value of each row is the ordinary one.
 ROWS = {
     "flow": FLOWS,
     "clone": CLONES,
@@ -80,6 +90,7 @@ ROWS = {
 class World(NamedTuple):
     """``names``: the name of each row's value. The other fields are those values."""
 
+    mix: Mix
     names: dict[str, str]
     flow: Flow
     clone: str
@@ -95,7 +106,15 @@ class World(NamedTuple):
         return "; ".join(f"{row}: {name}" for row, name in self.names.items())
 
 
-def draw(seed: int) -> World:
+def draw(seed: int, *, basic: bool = False) -> World:
     """Each row has its own generator, so a new row or value leaves the other rows of a seed as they are."""
     names = {row: random.Random(f"{seed} {row}").choice(list(values)) for row, values in ROWS.items()}
-    return World(names, **{row: ROWS[row][name] for row, name in names.items()})
+    if basic:
+        mix = Mix.BASIC
+    elif seed % 2:
+        mix = Mix.VARIED
+    else:
+        mix = Mix.ORDINARY
+        names = {row: next(iter(values)) for row, values in ROWS.items()}
+        names["agents"] = random.Random(f"{seed} agents").choice(("one", "one", "two"))
+    return World(mix, names, **{row: ROWS[row][name] for row, name in names.items()})

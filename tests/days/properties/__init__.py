@@ -1,6 +1,16 @@
-"""The seven properties. `WATCHERS` see every act; the steps that type a command call the other checks."""
+"""The properties. `WATCHERS` see every act; the steps that type a command call the other checks."""
 
-from tests.days.properties import commands_run, no_loss, right_pushes, same_order, true_turns, true_undos, true_writers
+from tests.days.properties import (
+    commands_run,
+    corrections,
+    good_advice,
+    no_loss,
+    right_pushes,
+    same_order,
+    true_turns,
+    true_undos,
+    true_writers,
+)
 
 WATCHERS = (
     commands_run.watch,
@@ -8,6 +18,8 @@ WATCHERS = (
     true_turns.watch,
     true_undos.watch,
     true_writers.watch,
+    corrections.watch,
+    good_advice.watch,
     right_pushes.watch,
     no_loss.watch,
 )

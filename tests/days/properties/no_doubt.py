@@ -1,32 +1,75 @@
-"""Part of 4 and 7: no change is said to be one writer's or another's.
+"""Part of 4 and 7: a change is called "the agent's or yours" only with a cause.
 
-Doubt is right in two cases: one call both has Git bring lines into a file and writes it, or a tracked file changes
-during a program that is not meant to write source. No step does either, and no two calls overlap.
+There are two: one call both has Git bring lines into a file and writes it, or the person saves
+during a program that could write anything. The steps that do either record it here.
 """
 
 from __future__ import annotations
 
 import json
+from collections.abc import Collection, Sequence
 
+from tests.days import marks
 from tests.days.day import Day
+from tests.days.exemptions import Exemption
+from tests.days.facts import Act, Kind, Turn
+from tests.days.marks import Marks
 
 _KIND = "doubt without a cause"
 
 
-def check_turn(day: Day, listed: dict) -> None:
-    """``listed``: a row of ``turns --json``."""
-    for file in listed.get("uncertain", ()):
-        day.fail(_KIND, f"{file['path']} in turn {listed['turn']} of {listed['agent']}", json.dumps(listed))
+def note_cause(day: Day, turn: Turn, act: Act, paths: set[str]) -> None:
+    """What the act did to these files may be in doubt."""
+    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    turn.doubtable |= paths
+    for path in paths:
+        changed = set(before.texts.get(path, "").splitlines()) ^ set(after.texts.get(path, "").splitlines())
+        day.facts.doubtable |= marks.find("\n".join(changed))
 
 
-def check_diff(day: Day, shown: dict) -> None:
-    """``shown``: one writer of ``diff --json``."""
-    if " or " in shown["writer"]:
-        day.fail(_KIND, f"diff has the writer {shown['writer']}", shown["patch"])
+def note_joined(day: Day, turn: Turn, acts: Sequence[Act]) -> None:
+    """Record the files that both Git and a write have changed in one call."""
+    by_git, both = set(), set()
+    for act in acts:
+        if act.kind is not Kind.EDIT:
+            by_git |= act.paths
+    for act in acts:
+        if act.kind is Kind.EDIT:
+            both |= act.paths & by_git
+        if act.moved and act.paths & both:
+            both |= act.paths
+    for act in acts:
+        note_cause(day, turn, act, both)
 
 
-def check_undo(day: Day, answer: dict) -> None:
-    """``answer``: that of ``undo --json``."""
+def without_doubtable(day: Day, changes: Collection[str]) -> Marks:
+    """Leave out, and count, the marks or changes that may be in doubt."""
+    certain = frozenset(change for change in changes if change.lstrip("+-") not in day.facts.doubtable)
+    day.exempt(Exemption.DOUBT, len(changes) - len(certain))
+    return certain
+
+
+def check_turn(day: Day, turn: Turn, listed: dict) -> None:
+    """``listed``: the turn's row in ``turns --json``."""
+    doubted = listed.get("uncertain", ())
+    if not turn.has_a_save:
+        day.count("rate", "turns during which nobody saved")
+        day.count("rate", "turns during which nobody saved, with doubt", bool(doubted))
+    for file in doubted:
+        if file["path"] not in turn.doubtable:
+            day.fail(_KIND, f"{file['path']} in turn {turn.number} of {turn.agent}", json.dumps(listed))
+        day.exempt(Exemption.DOUBT)
+
+
+def check_diff(day: Day, changes: Marks, said: str) -> None:
+    """``changes``: those that ``diff`` gives to one writer or another."""
+    certain = without_doubtable(day, changes)
+    if certain or not day.facts.doubtable:
+        day.fail(_KIND, f"diff doubts {marks.show(certain)}", said)
+
+
+def check_undo(day: Day, turn: Turn, answer: dict) -> None:
+    """``answer``: that of ``undo --json``. The file may have been renamed since the turn."""
     for place in answer.get("left", ()):
-        if place["why"] == "doubtful":
+        if place["why"] == "doubtful" and not turn.doubtable:
             day.fail(_KIND, f"undo leaves {place['path']}", json.dumps(answer))

@@ -111,10 +111,6 @@ def _check_command(day: Day, act: Act, gone: Marks) -> None:
 
 
 def _check_call(day: Day, act: Act, gone: Marks, approved: Marks) -> None:
-    if act.call.asked:
-        _count_question(day, act, gone)
-    elif not act.call.ran:
-        day.count("rate", "calls refused")
     own = _own(act, gone)
     day.exempt(Exemption.OWN_LINES, len(own))
     lost = gone - own - approved
@@ -167,19 +163,3 @@ def _check_no_copies(day: Day, act: Act) -> None:
     day.exempt(Exemption.KNOWN_COPY, len(holders) - len(unnamed))
     if unnamed:
         day.fail("recover copied a moved file", f"{marks.show(copied)} are also in {unnamed[0]}", act.said, unnamed)
-
-
-def _count_question(day: Day, act: Act, gone: Marks) -> None:
-    """Only a call that ran shows what was at stake: others' lines go, move, are committed, or change branches."""
-    day.count("rate", "questions")
-    if not act.call.ran:
-        return
-    day.count("rate", "questions answered yes")
-    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
-    uncommitted = before.marks - day.oracle.marks(before.head)
-    touched = gone | (uncommitted & (act.removed | day.oracle.marks(after.head)))
-    touched |= act.removed - day.oracle.history(after.head)
-    if before.branch != after.branch:
-        touched |= uncommitted
-    if all(marks.writer(mark) == act.actor.name for mark in touched):
-        day.count("rate", "questions answered yes, needless")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.days import marks
+from tests.days import marks, printed
 from tests.days.day import Day
 from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind
@@ -28,12 +28,28 @@ def check_landing(day: Day, act: Act, name: str, landing: dict) -> None:
         into = landing["into"].removeprefix("origin/").removeprefix("upstream/")
         if into not in chain:
             day.fail("wrong base", f"{name} began on {chain[0]}, and went into {landing['into']}", act.said)
+        if into != chain[0]:
+            with day.going_on():
+                _check_inherited(day, act, name, into)
     if landing["status"] == "already":
         check_merged(day, act, name, tip)
     if "revert" in " ".join(landing["notes"]) and not day.facts.has_revert:
         if not _was_undone(day, act, name, tip):
             day.fail("taken for reverted", f"nobody has reverted anything of {name}", act.said)
         day.exempt(Exemption.LIKE_A_REVERT)
+
+
+def check_squash(day: Day, act: Act, gained: Marks) -> bool:
+    """Check a commit after a soft reset onto a base that has ``gained`` marks. True if it takes them out."""
+    day.count("property", "2 right pushes: squashes")
+    reverted = gained - day.oracle.marks(act.after.worktrees[act.root].head)
+    if not reverted:
+        return False
+    is_warned = act.actor is act.machine and "src/" in act.said
+    if not is_warned:
+        with day.going_on():
+            day.fail("a squash reverted its base", marks.show(reverted), act.said)
+    return True
 
 
 def check_merged(day: Day, act: Act, name: str, tip: str) -> None:
@@ -56,6 +72,25 @@ def tip_of(act: Act, name: str) -> str:
     """The commit of a branch or detached worktree before the act. Empty if there was none."""
     heads = {one.name: one.head for one in act.before.worktrees_of(act.machine)}
     return heads.get(name) or act.before.clones[act.machine].refs.get(name, "")
+
+
+def _check_inherited(day: Day, act: Act, name: str, into: str) -> None:
+    """If unmerged work of the branch on which ``name`` began goes along, a branch with it must be named."""
+    clone = act.before.clones[act.machine]
+    lower = day.facts.bases[name]
+    if lower not in clone.branches or name.partition("-")[0] != act.machine.name:
+        return
+    tip = tip_of(act, name)
+    shared = day.oracle.merge_base(day.oracle.merge_base(day.facts.started_at[name], tip), clone.refs[lower])
+    merged = marks.union(map(day.oracle.history, _base_tips(day, act, into)))
+    inherited = day.oracle.marks(shared) & day.oracle.marks(tip) - merged
+    if not inherited:
+        return
+    day.count("property", "2 right pushes: inherited commits")
+    for branch in set(clone.branches) - {name}:
+        if inherited & day.oracle.history(clone.refs[branch]) and printed.names(act.said, branch):
+            return
+    day.fail("inherited commits landed unnamed", f"{name} has {marks.show(inherited)} from {lower}", act.said)
 
 
 def _was_undone(day: Day, act: Act, name: str, tip: str) -> bool:

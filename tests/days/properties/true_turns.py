@@ -11,6 +11,9 @@ from tests.days.properties import no_doubt, same_order, true_writers
 
 def watch(day: Day, act: Act) -> None:
     """Keep the record of what each agent does in its turn."""
+    for session, turn in day.facts.open_turns.items():
+        if act.actor is session.machine and act.root == session.root and act.kind is Kind.EDIT:
+            turn.has_a_save = True
     turn = day.facts.open_turns.get(act.actor)
     if turn is None:
         return
@@ -21,7 +24,7 @@ def watch(day: Day, act: Act) -> None:
         turn.wrote = (turn.wrote - act.removed) | act.added
         turn.moved |= act.moved
         turn.either |= act.touched & act.before.worktrees[act.root].copies
-    elif act.kind is Kind.DISCARD:
+    elif act.kind in (Kind.DISCARD, Kind.PRODUCT):
         turn.either |= act.touched
     elif act.kind is Kind.RESOLVE:
         worktree = act.before.worktrees[act.root]
@@ -31,22 +34,30 @@ def watch(day: Day, act: Act) -> None:
 def check_diff(day: Day, turn: Turn) -> None:
     """The turn has just ended."""
     day.count("property", "4 true turns: diffs")
-    patch = ""
     if listed := day.listed(turn):
         turn.agent, turn.number = listed["agent"], listed["turn"]
         day.facts.ended_turns.append(turn)
         day.facts.listed_turns.append(turn)
-        no_doubt.check_turn(day, listed)
+        with day.going_on():
+            no_doubt.check_turn(day, turn, listed)
+    with day.going_on():
+        _check_patch(day, turn, listed)
+    true_writers.check_diff(day, turn.session.root, turn.agent)
+
+
+def _check_patch(day: Day, turn: Turn, listed: dict | None) -> None:
+    patch = ""
     if listed and listed["files"]:
         patch = day.query(turn.session.machine, f"diff {turn.agent} --turn {turn.number}").json()["patch"]
     change = patches.net_change(patch)
     said = f"{listed}\n{patch}"
     extra = (change.added - turn.wrote) | (change.removed - turn.removed)
     missing = (turn.wrote - change.added) | (turn.removed - change.removed)
+    if listed and listed.get("uncertain"):
+        missing = no_doubt.without_doubtable(day, missing)
     day.exempt(Exemption.EITHER, len((extra | missing) & turn.either))
     if extra := extra - turn.either:
         day.fail("a turn shows another's line", marks.show(extra), said, day.facts.first_paths(extra))
     if missing := missing - turn.either:
         day.fail("a turn lacks its agent's line", marks.show(missing), said, day.facts.first_paths(missing))
     same_order.check(day, "a turn", patches.sides(patch), said)
-    true_writers.check_diff(day, turn.session.root, turn.agent)

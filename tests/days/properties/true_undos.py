@@ -10,7 +10,7 @@ from tests.days.day import Day
 from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind, Turn
 from tests.days.marks import Marks
-from tests.days.properties import same_order, true_writers
+from tests.days.properties import no_doubt, same_order, true_writers
 from tests.days.snapshot import Worktree
 
 _IGNORED = ".env"
@@ -29,8 +29,14 @@ def watch(day: Day, act: Act) -> None:
         if is_own and act.kind is not Kind.GIT:
             for path in changed:
                 turn.earlier.setdefault(path, before.texts.get(path))
+        if is_own:
+            turn.common_lines += max(_common_lines(after) - _common_lines(before), 0)
+        if act.kind is Kind.EDIT and _formats_only(turn, before, after):
+            continue
         if is_own and act.kind in (Kind.EDIT, Kind.DISCARD) and before.head == after.head:
             continue
+        if changed & turn.earlier.keys():
+            turn.overwritten_by = turn.overwritten_by or act
         changed |= day.oracle.differences(before.head, after.head)
         if changed & turn.earlier.keys():
             turn.disturbed_by = turn.disturbed_by or act
@@ -40,19 +46,28 @@ def check(day: Day, act: Act, turn: Turn) -> None:
     day.count("property", "4 true turns: undos")
     if turn.session.root in act.before.worktrees:
         act = replace(act, root=turn.session.root)  # it may have been typed in another worktree
-    _check_others_stay(day, act, turn)
-    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    check_others_stay(day, act, turn)
+    after = act.after.worktrees[act.root]
     same_order.check(day, "an undo", map(marks.in_order, after.texts.values()), act.said)
-    if turn.disturbed_by is None or turn.disturbed_by.after is act.after:
+    if is_undisturbed(act, turn):
         _check_earlier_files(day, act, turn)
         _check_marks(day, act, turn)
-    elif "Cannot undo" in act.said and not act.succeeded and not before.differences(after):
+    elif is_refused(act):
         day.exempt(Exemption.UNDO_REFUSED)
     else:
         day.exempt(Exemption.UNDO_INEXACT)
         day.exempt(Exemption.EITHER, len(turn.either - act.touched))
         _check_marks(day, act, turn)
-    day.facts.given_up |= act.removed & turn.wrote
+
+
+def is_undisturbed(undo: Act, turn: Turn) -> bool:
+    """Have only the turn's own writes changed its files? Then its undo has one right result."""
+    first = turn.overwritten_by if "--committed" in undo.command else turn.disturbed_by
+    return not turn.doubtable & turn.earlier.keys() and (first is None or first.after is undo.after)
+
+
+def is_refused(undo: Act) -> bool:
+    return "Cannot undo" in undo.said and not undo.succeeded and not undo.paths
 
 
 def check_reversal(day: Day, undo: Act, reversal: Act) -> None:
@@ -62,11 +77,19 @@ def check_reversal(day: Day, undo: Act, reversal: Act) -> None:
             day.fail("an undo was not reversed", ", ".join(sorted(paths)), reversal.said, paths)
 
 
-def _check_others_stay(day: Day, act: Act, turn: Turn) -> None:
+def check_others_stay(day: Day, act: Act, turn: Turn) -> None:
+    """The undo has changed only what the turn did."""
+    day.facts.given_up |= act.removed
+    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    for path in sorted(before.texts.keys() - after.texts.keys()):
+        if turn.earlier.get(path) and before.files[path] & act.removed - turn.wrote - turn.either:
+            day.fail("an undo deleted an earlier file", path, act.said, [path])
     others = (act.removed - turn.wrote) | (act.added - turn.removed - turn.withdrawn)
     day.exempt(Exemption.EITHER, len(others & turn.either))
     if others := others - turn.either:
         day.fail("an undo touched another's line", marks.show(others), act.said, day.facts.first_paths(others))
+    if _common_lines(before) - _common_lines(after) > turn.common_lines and not turn.either:
+        day.fail("an undo took another's equal line", ", ".join(sorted(act.paths)), act.said, act.paths)
     for root, before in act.before.worktrees.items():
         after = act.after.worktrees[root]
         if before.head != after.head:
@@ -76,6 +99,18 @@ def _check_others_stay(day: Day, act: Act, turn: Turn) -> None:
         if _others_lines(before, turn) != _others_lines(after, turn):
             paths = before.differences(after)
             day.fail("an undo rearranged others' lines", ", ".join(sorted(paths)), act.said, paths)
+
+
+def _common_lines(worktree: Worktree) -> int:
+    return "".join(worktree.sources.values()).split().count(marks.COMMON_LINE)
+
+
+def _formats_only(turn: Turn, before: Worktree, after: Worktree) -> bool:
+    """Has only the layout of the turn's own lines changed?"""
+    old, new = "".join(before.texts.values()), "".join(after.texts.values())
+    changed = marks.find("\n".join(set(old.splitlines()) - set(new.splitlines())))
+    adds_lines = new.count("\n") > old.count("\n")
+    return before.files == after.files and adds_lines and bool(changed) and changed <= turn.wrote
 
 
 def _others_lines(worktree: Worktree, turn: Turn) -> Counter[tuple[str, marks.Order]]:
@@ -111,11 +146,15 @@ def _check_marks(day: Day, act: Act, turn: Turn) -> None:
     committed = day.oracle.marks(after.head)
     staged = marks.union(map(day.oracle.marks, after.index.values()))
     left = turn.wrote & (marks.find("".join(after.sources.values())) | (staged & act.removed))
+    if "--committed" in act.command:
+        committed -= after.marks
+    if turn.doubtable:
+        left = no_doubt.without_doubtable(day, left)
     day.exempt(Exemption.UNDO_COMMITTED, len(left & committed))
     if left := left - committed:
         day.fail("an undo left its turn's line", marks.show(left), act.said, day.facts.first_paths(left))
     absent = turn.removed - after.marks
-    missing = absent & _still_removed(day, after, turn)
+    missing = no_doubt.without_doubtable(day, absent & _still_removed(day, after, turn))
     day.exempt(Exemption.UNDO_OVERTAKEN, len(absent - missing))
     if missing:
         day.fail("an undo did not restore a line", marks.show(missing), act.said, day.facts.first_paths(missing))

@@ -1,4 +1,4 @@
-"""7. ``diff WRITER`` shows, and ``commit --of WRITER`` commits, exactly the uncommitted changes of that writer.
+"""7. ``diff WRITER`` shows exactly the uncommitted changes of that writer. See also `true_parts`.
 
 A change is a mark with a sign: ``+ann_0042`` is in the files and not in HEAD, and ``-old_0003`` the other way round.
 """
@@ -6,30 +6,48 @@ A change is a mark with a sign: ``+ann_0042`` is in the files and not in HEAD, a
 from __future__ import annotations
 
 import json
-import re
+from collections import Counter
 from collections.abc import Collection, Iterable
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.days import marks, patches, printed
 from tests.days.day import Day
 from tests.days.exemptions import Exemption
-from tests.days.facts import Act, Actor, Kind
+from tests.days.facts import Act, Actor, Kind, Turn
 from tests.days.machine import Machine
 from tests.days.marks import Marks
 from tests.days.oracle import Change
-from tests.days.properties import no_doubt, same_order
+from tests.days.properties import corrections, no_doubt, same_order
+from tests.days.session import Session
 from tests.days.snapshot import Worktree
 
-_OF = re.compile(r"--of (\S+)")
+
+class Request(NamedTuple):
+    """The changes that a command is to take: those of ``names``, in ``files`` and ``turns`` if any are given.
+
+    ``agent``: the session that commits or splits. The person's corrections then go along.
+    """
+
+    names: set[str]
+    files: Collection[str] = ()
+    turns: Collection[Turn] = ()
+    agent: Session | None = None
 
 
 def watch(day: Day, act: Act) -> None:
     """Record who has made each change that the act left uncommitted."""
     if act.kind is Kind.EDIT and act.root in act.before.worktrees and act.moved:
         day.facts.moved_by[act.actor] = day.facts.moved_by.get(act.actor, marks.NONE) | act.moved
+    _note_adopted(day, act)
     for after in act.after.worktrees_of(act.machine):
         before = act.before.worktrees.get(after.root, after)
-        for change in uncommitted(day, after) - uncommitted(day, before):
+        changes = uncommitted(day, after)
+        if before is not after:
+            changes -= uncommitted(day, before)
+        if act.kind is Kind.EDIT:
+            _note_unmarked(day, act.actor, before, after)
+        for change in changes:
             makers = day.facts.makers.setdefault((act.machine, change), set())
             if act.kind is Kind.EDIT:
                 writers = {act.actor} | _movers_of_deleted(day, act, change[1:])
@@ -38,8 +56,8 @@ def watch(day: Day, act: Act) -> None:
                 continue
             # A pop or a recovery brings back an earlier change. A reset makes it anew, except for the person's lines.
             is_persons_line = change.startswith(f"+{act.machine.name}_")
-            is_reset = change in _between(day, after.head, before.head)
-            if not makers or (is_reset and not is_persons_line):
+            is_reset = change in between(day, after.head, before.head)
+            if not makers or "--committed" in act.command or (is_reset and not is_persons_line):
                 makers.add(act.actor)
             day.facts.writers[after.root, change] = set(makers)
 
@@ -52,45 +70,55 @@ def uncommitted(day: Day, worktree: Worktree) -> Marks:
 
 def check_diff(day: Day, root: Path, writer: str) -> None:
     """Check the diff of everybody in a worktree, and that ``diff WRITER`` is the writer's part of it."""
-    worktree = day.now.worktrees.get(root)
-    if worktree is None:
-        return
+    if root in day.now.worktrees:
+        with day.going_on():
+            _check_diffs(day, day.worktree(root), writer)
+
+
+def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
     everybodys = _diff(day, worktree, "diff")
     writers = _writers(day, worktree)
     shown = marks.NONE
     for name, row in everybodys.items():
         day.count("property", "7 true writers: diffs")
-        no_doubt.check_diff(day, row)
         patch = patches.without_pointers(row["patch"], day.oracle, worktree.texts.values())
         changes = _signed(patches.net_change(patch))
         said = "\n".join([name, *map(json.dumps, row["files"]), patch])
-        _check_exact(day, "a diff", worktree, {name}, changes, said)
+        if " or " in name:
+            no_doubt.check_diff(day, changes, said)
+        else:
+            check_exact(day, "a diff", worktree, Request({name}), changes, said)
         same_order.check(day, "a diff", patches.sides(patch), said)
         shown |= changes
     if missing := frozenset(writers) - shown:
-        day.fail("a change is in nobody's diff", marks.show(missing), str(everybodys), _paths(day, worktree, missing))
+        day.fail("a change is in nobody's diff", marks.show(missing), str(everybodys), paths_of(day, worktree, missing))
     if writer in everybodys:
         alone = _diff(day, worktree, f"diff {writer}")
         if alone != {writer: everybodys[writer]}:
             day.fail("a writer's diff is not its part of the whole", writer, f"{alone}\n{everybodys}")
 
 
-def check_commit(day: Day, act: Act) -> None:
-    """``act`` has run ``commit --of``, which may act in another worktree."""
-    day.count("property", "7 true writers: commits")
-    names = set(_OF.findall(act.command))
-    named_files = act.command.partition(" -- ")[2].split()
-    for root, before in act.before.worktrees.items():
-        after = act.after.worktrees[root]
-        if changed := before.differences(after):
-            day.fail("a commit changed files", ", ".join(sorted(changed)), act.said)
-        if before.head != after.head:
-            _check_exact(day, "a commit", before, names, _between(day, before.head, after.head), act.said, named_files)
-            same_order.check(day, "a commit", day.oracle.files(after.head).values(), act.said)
-        elif root == act.root and _is_refused_for_a_shared_file(day, act, names):
-            day.exempt(Exemption.COMMIT_REFUSED)
-        elif root == act.root:
-            _check_exact(day, "a commit", before, names, marks.NONE, act.said, named_files)
+def _note_adopted(day: Day, act: Act) -> None:
+    """A session may get the changes of earlier ones, in the files of which it is told so."""
+    for line in act.said.splitlines():
+        if "yours now" not in line:
+            continue
+        worktree = act.before.worktrees[act.root]
+        for change in uncommitted(day, worktree):
+            writers = day.facts.writers[act.root, change]
+            is_named = any(printed.names(line, path) for path in paths_of(day, worktree, [change]))
+            if writers - {act.machine, *day.sessions} and (is_named or " more" in line):
+                writers.add(act.actor)
+                day.facts.makers[act.machine, change].add(act.actor)
+
+
+def _note_unmarked(day: Day, actor: Actor, before: Worktree, after: Worktree) -> None:
+    """Record an edit that marks do not show: of layout, or of blank and equal lines."""
+    for path in before.differences(after):
+        old = Counter(before.texts.get(path, "").splitlines())
+        new = Counter(after.texts.get(path, "").splitlines())
+        if any(not marks.find(line) for line in (new - old) + (old - new)):
+            day.facts.unmarked_by.setdefault(path, set()).add(actor)
 
 
 def _movers_of_deleted(day: Day, act: Act, mark: str) -> set[Actor]:
@@ -102,26 +130,46 @@ def _movers_of_deleted(day: Day, act: Act, mark: str) -> set[Actor]:
     return day.facts.movers(mark)
 
 
-def _check_exact(
-    day: Day, what: str, worktree: Worktree, names: set[str], changes: Marks, said: str, files: Collection[str] = ()
-) -> None:
-    """``changes`` must be those that ``names`` have made in the worktree, or only in ``files`` if any are given."""
+def requested(day: Day, worktree: Worktree, request: Request) -> tuple[set[str], set[str]]:
+    """The uncommitted changes that may be taken, and those of them that must."""
+    in_turns = marks.union(_signed(Change(turn.wrote, turn.removed | turn.withdrawn)) for turn in request.turns)
+    either = marks.union(turn.either | turn.moved for turn in request.turns)
     allowed, required = set(), set()
     for change, writers in _writers(day, worktree).items():
-        if files and set(files).isdisjoint(_paths(day, worktree, [change])):
+        if request.files and set(request.files).isdisjoint(paths_of(day, worktree, [change])):
             continue
-        if writers & names:
+        is_doubtable = change[1:] in day.facts.doubtable
+        is_unclear = is_doubtable or change[1:] in either
+        if request.turns and change not in in_turns and not is_unclear:
+            continue
+        if writers & request.names or (is_doubtable and request.files):
             allowed.add(change)
-        if writers <= names:
+        if writers <= request.names and not is_unclear:
             required.add(change)
-    day.exempt(Exemption.SEVERAL_WRITERS, len(allowed - required))
+    return allowed, required
+
+
+def check_exact(day: Day, what: str, worktree: Worktree, request: Request, changes: Marks, said: str) -> None:
+    """``changes`` must be the requested ones."""
+    names = request.names
+    allowed, required = requested(day, worktree, request)
+    day.exempt(Exemption.SEVERAL_WRITERS, len(no_doubt.without_doubtable(day, allowed - required)))
+    if request.agent:
+        optional, needed = corrections.taken_along(day, worktree, required)
+        for change, writers in _writers(day, worktree).items():
+            is_announced = any(printed.names(said, name) for name in writers - names - {"you"})
+            if is_announced and day.facts.writers[worktree.root, change].isdisjoint(day.facts.open_turns):
+                optional.add(change)
+        day.exempt(Exemption.TAKEN_ALONG, len(changes & optional - needed - allowed))
+        allowed |= optional | needed
+        required |= needed
     for change in sorted(changes - allowed):
         if _is_a_copy(day, worktree, names, change):
             day.exempt(Exemption.COPY)
             continue
-        day.fail(f"{what} has another's change", change, said, _paths(day, worktree, [change]))
+        day.fail(f"{what} has another's change", change, said, paths_of(day, worktree, [change]))
     for change in sorted(required - changes):
-        day.fail(f"{what} lacks its writer's change", change, said, _paths(day, worktree, [change]))
+        day.fail(f"{what} lacks its writer's change", change, said, paths_of(day, worktree, [change]))
 
 
 def _is_a_copy(day: Day, worktree: Worktree, names: set[str], change: str) -> bool:
@@ -131,20 +179,9 @@ def _is_a_copy(day: Day, worktree: Worktree, names: set[str], change: str) -> bo
     present = map(marks.in_order, worktree.sources.values())
     if mark in marks.repeated(present) | marks.repeated(committed.values()):
         return True
-    movers = {_name(day, actor) for actor in day.facts.movers(mark)}
+    movers = {name_of(day, actor) for actor in day.facts.movers(mark)}
     is_restored = any(mark in held and path in worktree.texts for path, held in committed.items())
     return change.startswith("+") and is_restored and bool(movers & names)
-
-
-def _is_refused_for_a_shared_file(day: Day, act: Act, names: set[str]) -> bool:
-    """Does the refusal name a file that another has changed too, or that was moved?"""
-    if act.succeeded:
-        return False
-    worktree = act.before.worktrees[act.root]
-    others = [change for change, writers in _writers(day, worktree).items() if writers - names]
-    committed = day.oracle.files(worktree.head)
-    shared = _paths(day, worktree, others) | (committed.keys() ^ worktree.sources.keys())
-    return any(printed.names(act.said, path) for path in shared)
 
 
 def _diff(day: Day, worktree: Worktree, command: str) -> dict[str, dict]:
@@ -156,23 +193,24 @@ def _writers(day: Day, worktree: Worktree) -> dict[str, set[str]]:
     """For each uncommitted change, the product's names for those who have made it."""
     found = {}
     for change in uncommitted(day, worktree):
-        found[change] = {_name(day, actor) for actor in day.facts.writers[worktree.root, change]}
+        found[change] = {name_of(day, actor) for actor in day.facts.writers[worktree.root, change]}
     return found
 
 
-def _name(day: Day, actor: Actor) -> str:
+def name_of(day: Day, actor: Actor) -> str:
     if isinstance(actor, Machine):
         return "you"
-    for turn in day.facts.listed_turns:
-        if turn.session is actor:
+    for turn in (*day.facts.listed_turns, *day.facts.open_turns.values()):
+        if turn.session is actor and turn.agent:
             return turn.agent
     turn = day.facts.open_turns.get(actor)
     if turn and (listed := day.listed(turn)):
-        return listed["agent"]
+        turn.agent = listed["agent"]
+        return turn.agent
     return actor.name
 
 
-def _between(day: Day, old: str, new: str) -> Marks:
+def between(day: Day, old: str, new: str) -> Marks:
     before, after = day.oracle.marks(old), day.oracle.marks(new)
     return _signed(Change(after - before, before - after))
 
@@ -181,7 +219,7 @@ def _signed(change: Change) -> Marks:
     return frozenset(f"+{mark}" for mark in change.added) | {f"-{mark}" for mark in change.removed}
 
 
-def _paths(day: Day, worktree: Worktree, changes: Iterable[str]) -> set[str]:
+def paths_of(day: Day, worktree: Worktree, changes: Iterable[str]) -> set[str]:
     wanted = {change[1:] for change in changes}
     files = [*worktree.files.items(), *day.oracle.files(worktree.head).items()]
     return {path for path, held in files if wanted.intersection(held)}

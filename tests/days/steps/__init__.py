@@ -1,6 +1,8 @@
 """The steps that a day draws from. A function with ``@step(WEIGHT)`` in one of these modules is one."""
 
-from tests.days.steps import branches, chores, colleague, commands, editing, sessions
+from tests.days.steps import branches, calls, chores, colleague, commands, dividing, editing, person, sessions, undoing
 from tests.days.steps.drawing import STEPS
 
-__all__ = ["STEPS", "branches", "chores", "colleague", "commands", "editing", "sessions"]
+MODULES = (editing, chores, branches, colleague, sessions, commands, calls, person, dividing, undoing)
+
+__all__ = ["MODULES", "STEPS"]

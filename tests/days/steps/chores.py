@@ -6,6 +6,7 @@ from pathlib import Path
 
 from tests.days.day import Day
 from tests.days.facts import Actor, Kind
+from tests.days.properties import right_pushes
 from tests.days.snapshot import Worktree
 from tests.days.steps import editing
 from tests.days.steps.drawing import Impossible, Theme, a_task, a_worktree, git_dir, one_of, somebody, step
@@ -104,6 +105,21 @@ def push(day: Day) -> None:
 def force_push(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.branch in day.facts.bases and f"origin/{one.branch}" in day.now.remote)
     _git(day, worktree, f"git push -q {day.dice.choice(('--force', '--force-with-lease'))} origin HEAD")
+
+
+@step(6, basic=False)
+def squash_onto_the_base(day: Day) -> None:
+    """Squash by a soft reset onto the base, which may have moved on. If that goes wrong, go back."""
+    worktree = _with_commits(day, 1)
+    actor, root = somebody(day, worktree), worktree.root
+    base = day.published(day.facts.leads_to(worktree.name))
+    day.run(actor, root, "git fetch -q --all")
+    gained = day.oracle.change(day.now.remote[base], since=worktree.head).added
+    act = day.run(actor, root, f"git reset -q --soft {base} && git commit -qm 'Change {day.number()}'")
+    if day.worktree(root).head == worktree.head:
+        return
+    if right_pushes.check_squash(day, act, gained) or not act.succeeded:
+        day.run(worktree.machine, root, f"git reset -q --soft {worktree.head}")
 
 
 def work(day: Day, actor: Actor, root: Path) -> None:

@@ -11,16 +11,19 @@ from tests.days.facts import Act, Kind
 from tests.days.machine import Machine
 from tests.days.properties import (
     commands_run,
+    good_advice,
     no_doubt,
     no_loss,
     right_pushes,
     true_conflicts,
+    true_parts,
     true_undos,
     true_writers,
 )
 from tests.days.snapshot import Worktree
-from tests.days.steps import chores, sessions
+from tests.days.steps import chores, obeying, sessions
 from tests.days.steps.drawing import Theme, a_task, a_worktree, one_of, step
+from tests.days.worlds import Mix
 
 _FOLLOWS_ADVICE = 0.7
 
@@ -28,7 +31,7 @@ _FOLLOWS_ADVICE = 0.7
 @step(4, Theme.REVIEW)
 def land_a_pull_request(day: Day) -> None:
     worktree = a_worktree(day, lambda one: one.name in day.facts.bases and not _is_up_to_date(day, one))
-    _land(day, worktree, "--pr" + day.dice.choice(("", "", "", "", " --merge", " --squash")))
+    land(day, worktree, "--pr" + day.dice.choice(("", "", "", "", " --merge", " --squash")))
 
 
 @step(0.5, Theme.REVIEW)
@@ -41,7 +44,7 @@ def land_all(day: Day) -> None:
 
 @step(1.5)
 def land_locally(day: Day) -> None:
-    _land(day, a_task(day), "--no-pr" + day.dice.choice(("", " --merge", " --squash", " --remove")))
+    land(day, a_task(day), "--no-pr" + day.dice.choice(("", " --merge", " --squash", " --remove")))
 
 
 @step(1, Theme.REVIEW)
@@ -78,10 +81,12 @@ def commit_one_writer(day: Day) -> None:
     writer = day.dice.choice(["you", *sorted(agents)])
     true_writers.check_diff(day, worktree.root, writer)
     act = day.synapse(worktree.machine, worktree.root, f"commit --of {writer} -m Part{day.number()}")
-    true_writers.check_commit(day, act)
+    true_parts.check_commit(day, act)
+    if obeying.obey_refusal(day, act):
+        return
     followed = _follow_advice(day, act)
     if followed and followed.command.startswith("synapse-git commit --of"):
-        true_writers.check_commit(day, followed)
+        true_parts.check_commit(day, followed)
 
 
 @step(1.5, Theme.CHECKOUT)
@@ -90,9 +95,10 @@ def undo(day: Day) -> None:
     day.facts.ended_turns.remove(turn)
     machine, root = turn.session.machine, turn.session.root
     command = f"undo {turn.agent} --turn {turn.number}"
-    no_doubt.check_undo(day, day.query(machine, f"{command} --dry-run", root).json())
+    no_doubt.check_undo(day, turn, day.query(machine, f"{command} --dry-run", root).json())
     act = day.synapse(machine, root, command)
     true_undos.check(day, act, turn)
+    obeying.obey_refusal(day, act)
     if act.succeeded and (followed := _follow_advice(day, act)):
         _check_advice_of_undo(day, act, followed)
 
@@ -121,6 +127,10 @@ def _check_advice_of_undo(day: Day, undo: Act, followed: Act) -> None:
     """The advice reverses the undo, or is to undo an earlier turn. That one may have been undone and reversed."""
     if " --undo " in followed.command:
         true_undos.check_reversal(day, undo, followed)
+    if " -- " in followed.command:
+        day.facts.given_up |= followed.removed
+        good_advice.check(day, followed, undo.said)
+        return
     for turn in day.facts.listed_turns:
         is_named = f"undo {turn.agent} --turn {turn.number} " in f"{followed.command} "
         if is_named and turn.session.machine is followed.machine:
@@ -137,7 +147,7 @@ def _could_go(day: Day, worktree: Worktree) -> bool:
     return _is_clean(day, worktree) and worktree.marks == day.oracle.marks(worktree.head)
 
 
-def _land(day: Day, worktree: Worktree, options: str) -> None:
+def land(day: Day, worktree: Worktree, options: str) -> None:
     """Mostly the person lets the agents there finish first."""
     if day.chance(0.8):
         for session in [one for one in day.sessions if one.root == worktree.root]:
@@ -191,9 +201,14 @@ def _is_clean(day: Day, worktree: Worktree) -> bool:
 def _follow_advice(day: Day, act: Act) -> Act | None:
     """Paste one of the printed commands, where the last one was typed."""
     commands = [one for one in printed.commands(printed.text_of(act.call.result)) if _keeps_the_base(day, one)]
-    if not commands or act.root not in day.now.worktrees or not day.chance(_FOLLOWS_ADVICE):
+    if not commands or act.root not in day.now.worktrees:
         return None
-    command = day.dice.choice(commands)
+    if not act.succeeded and day.world.mix is not Mix.BASIC:
+        command = commands[0]
+    elif day.chance(_FOLLOWS_ADVICE):
+        command = day.dice.choice(commands)
+    else:
+        return None
     kind = Kind.PRODUCT if command.startswith("synapse-git") and "--force" not in command else Kind.GIT
     day.exempt(Exemption.ADVICE_FORCED, "--force" in command)
     followed = day.run(act.machine, act.root, command, kind)

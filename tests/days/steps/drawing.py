@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import enum
+import functools
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from tests.days.day import Day
 from tests.days.facts import Actor, Turn
+from tests.days.machine import Machine
 from tests.days.session import Session
 from tests.days.snapshot import Worktree
+from tests.days.worlds import Mix
 
 T = TypeVar("T")
+Play = Callable[[Day], None]
 _STAYS = 0.7
 _BY_AGENT = 0.55
 
@@ -26,9 +30,10 @@ class Theme(enum.Enum):
 
 
 class Step(NamedTuple):
-    play: Callable[[Day], None]
+    play: Play
     weight: float
     themes: tuple[Theme, ...]
+    is_basic: bool
 
 
 class Impossible(Exception):
@@ -38,9 +43,11 @@ class Impossible(Exception):
 STEPS: dict[str, Step] = {}
 
 
-def step(weight: float, *themes: Theme) -> Callable[[Callable[[Day], None]], Callable[[Day], None]]:
-    def register(play: Callable[[Day], None]) -> Callable[[Day], None]:
-        STEPS[play.__name__] = Step(play, weight, themes)
+def step(weight: float, *themes: Theme, basic: bool = True) -> Callable[[Play], Play]:
+    """Register a step. Give a new one ``basic=False``, or the fixed days will play other scripts."""
+
+    def register(play: Play) -> Play:
+        STEPS[play.__name__] = Step(play, weight, themes, basic)
         return play
 
     return register
@@ -68,7 +75,8 @@ def a_task(day: Day) -> Worktree:
 
 def somebody(day: Day, worktree: Worktree) -> Actor:
     """The machine's person, or an agent if one is in the worktree or may start there."""
-    if day.chance(_BY_AGENT) and (session := an_agent(day, worktree)):
+    is_for_agent = day.world.mix is Mix.ORDINARY or day.chance(_BY_AGENT)
+    if is_for_agent and (session := an_agent(day, worktree)):
         return session
     return worktree.machine
 
@@ -77,10 +85,22 @@ def an_agent(day: Day, worktree: Worktree) -> Session | None:
     """It is in a turn afterwards."""
     there = [one for one in day.sessions if one.root == worktree.root]
     if len(day.sessions) < day.world.agents and (not there or day.chance(0.5)):
-        there = [_start_session(day, worktree)]
+        there = [start_session(day, worktree)]
     if not there:
         return None
-    session = day.dice.choice(there)
+    return prompted(day, day.dice.choice(there))
+
+
+def a_working_agent(day: Day, fits: Callable[[Worktree], object] = bool) -> Session:
+    """An agent in a turn, in a worktree that fits. Raises: Impossible."""
+    session = an_agent(day, a_worktree(day, fits))
+    if session is None:
+        raise Impossible
+    return session
+
+
+def prompted(day: Day, session: Session) -> Session:
+    """Start a turn, unless one is open."""
     if session not in day.facts.open_turns:
         turn = day.facts.open_turns[session] = Turn(session, f"task {day.number()}")
         day.note(f"{session.name} gets the prompt '{turn.prompt}'")
@@ -88,12 +108,24 @@ def an_agent(day: Day, worktree: Worktree) -> Session | None:
     return session
 
 
+def require(day: Day, command: str, flag: str) -> None:
+    """Skip the step, and count that, if the release under test lacks the flag. Raises: Impossible."""
+    if flag not in _help(day.project.machines[0], command):
+        day.count("skipped", f"the release has no {command} {flag}")
+        raise Impossible
+
+
+@functools.cache
+def _help(machine: Machine, command: str) -> str:
+    return machine.run(f"synapse-git {command} --help").out
+
+
 def git_dir(worktree: Worktree) -> Path:
     link = worktree.root / ".git"
     return link if link.is_dir() else Path(link.read_text().split()[1])
 
 
-def _start_session(day: Day, worktree: Worktree) -> Session:
+def start_session(day: Day, worktree: Worktree) -> Session:
     session = Session(f"agent{day.number()}", worktree.machine, worktree.root)
     day.sessions.append(session)
     day.note(f"{session.name} starts")

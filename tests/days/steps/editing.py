@@ -6,10 +6,11 @@ from pathlib import Path
 
 from tests.days import marks
 from tests.days.day import Day
-from tests.days.facts import Actor, Kind
+from tests.days.facts import Act, Actor, Kind
 from tests.days.project import SUBMODULE
 from tests.days.session import Session
 from tests.days.steps.drawing import Impossible, Theme, a_worktree, an_agent, one_of, somebody, step
+from tests.days.worlds import Mix
 
 _MIN_FILES = 3
 _DISCARDS = (
@@ -83,6 +84,22 @@ def run_a_careless_script(day: Day) -> None:
     day.run(session, worktree.root, day.dice.choice(_SCRIPTS), Kind.DISCARD)
 
 
+@step(4, Theme.CHECKOUT, basic=False)
+def use_a_name_again(day: Day) -> None:
+    """A file is moved aside. Then it comes back, or another file or a new one takes its name."""
+    worktree = a_worktree(day)
+    actor, root = somebody(day, worktree), worktree.root
+    path = a_file(day, root)
+    program = day.dice.choice(("git mv", "mv"))
+    if not day.run(actor, root, f"{program} {path} src/to{day.number()}{Path(path).suffix}", Kind.EDIT).succeeded:
+        return
+    if day.chance(0.3):
+        _replace(day, actor, root, path, "", new_line(day, actor, path))
+    else:
+        other = one_of(day, [name for name in _sources(root) if name.endswith(Path(path).suffix)])
+        day.run(actor, root, f"{program} {other} {path}", Kind.EDIT)
+
+
 def change_something(day: Day, actor: Actor, root: Path) -> None:
     changes = (change_a_line, add_a_file, move_a_file, delete_a_file)
     [change] = day.dice.choices(changes, weights=(11, 3, 2, 4))
@@ -90,18 +107,25 @@ def change_something(day: Day, actor: Actor, root: Path) -> None:
 
 
 def change_a_line(day: Day, actor: Actor, root: Path) -> None:
-    """Add a line above another, replace one or remove one."""
-    path = _a_busy_one(day, _sources(root))
+    _replace(day, actor, root, *a_change(day, actor, root))
+
+
+def a_change(day: Day, actor: Actor, root: Path, path: str = "") -> tuple[str, str, str]:
+    """Draw a path, a line and its new text: a line is added above it, it is replaced, or it is removed."""
+    path = path or _a_busy_one(day, _sources(root))
     lines = (root / path).read_bytes().decode().splitlines(keepends=True)
     old = _a_busy_one(day, [line for line in lines if marks.find(line) and lines.count(line) == 1])
-    line = _new_line(day, actor, path)
-    [new] = day.dice.choices((line + old, line, ""), weights=(6, 3, 1))
-    _replace(day, actor, root, path, old, new)
+    text = new_line(day, actor, path)
+    if day.world.mix is not Mix.BASIC and day.chance(0.4):
+        end = day.world.line_end(path)
+        text += day.dice.choice(("", "", end, marks.COMMON_LINE + end)) + new_line(day, actor, path)
+    [new] = day.dice.choices((text + old, text, ""), weights=(6, 3, 1))
+    return path, old, new
 
 
 def add_a_file(day: Day, actor: Actor, root: Path) -> None:
     path = f"src/work{day.number()}{day.dice.choice(('.py', '.txt'))}"
-    text = "".join(_new_line(day, actor, path) for _ in range(3))
+    text = "".join(new_line(day, actor, path) for _ in range(3))
     _replace(day, actor, root, path, "", text)
 
 
@@ -122,13 +146,26 @@ def delete_a_file(day: Day, actor: Actor, root: Path) -> None:
 def _replace(day: Day, actor: Actor, root: Path, path: str, old: str, new: str) -> None:
     """An agent mostly uses its edit tool, and otherwise the shell."""
     if isinstance(actor, Session) and day.chance(0.7):
-        shown = f"Edit {path} {old!r} {new!r}"
-        day.perform(actor, root, shown, Kind.EDIT, lambda yes: actor.edit(path, old, new, says_yes=yes))
-    elif old:
-        script = f"s/^{old.split()[0]} .*\\n/{_escaped(new).replace(_escaped(old), '$&')}/"
-        day.run(actor, root, f"perl -pi -e '{script}' {path}", Kind.EDIT)
+        use_the_edit_tool(day, actor, path, old, new)
     else:
-        day.run(actor, root, f"mkdir -p src && printf '{_escaped(new)}' > {path}", Kind.EDIT)
+        day.run(actor, root, as_command(path, old, new), Kind.EDIT)
+
+
+def use_the_edit_tool(day: Day, session: Session, path: str, old: str, new: str) -> Act:
+    shown = f"Edit {path} {old!r} {new!r}"
+    return day.perform(session, session.root, shown, Kind.EDIT, lambda yes: session.edit(path, old, new, says_yes=yes))
+
+
+def as_command(path: str, old: str, new: str) -> str:
+    """The shell command that replaces the line ``old``, or writes the whole file if that is empty."""
+    if not old:
+        return f"mkdir -p src && printf '{_escaped(new)}' > {path}"
+    script = f"s/^{old.split()[0]} .*\\n/{_escaped(new).replace(_escaped(old), '$&')}/"
+    return f"perl -pi -e '{script}' {path}"
+
+
+def a_file(day: Day, root: Path) -> str:
+    return _a_busy_one(day, _sources(root))
 
 
 def _a_busy_one(day: Day, choices: list[str]) -> str:
@@ -141,8 +178,12 @@ def _sources(root: Path) -> list[str]:
     return sorted(f"src/{file.name}" for file in files)
 
 
-def _new_line(day: Day, actor: Actor, path: str) -> str:
-    return marks.line(_mark(day, actor)) + day.world.line_end(path)
+def new_line(day: Day, actor: Actor, path: str) -> str:
+    """A line with a new mark. Some give the formatter work."""
+    line = marks.line(_mark(day, actor))
+    if day.world.mix is not Mix.BASIC and path.endswith(".py") and day.chance(0.4):
+        line = line.replace(", ", ",")
+    return line + day.world.line_end(path)
 
 
 def _mark(day: Day, actor: Actor) -> str:

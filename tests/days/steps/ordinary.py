@@ -1,0 +1,98 @@
+"""The steps of an ordinary day, and how often each occurs in 1,000 shell calls of an agent."""
+
+from __future__ import annotations
+
+from tests.days.day import Day
+from tests.days.facts import Kind, Part
+from tests.days.properties import true_writers
+from tests.days.session import Session
+from tests.days.steps import branches, calls, chores, colleague, commands, dividing, editing, person, sessions, undoing
+from tests.days.steps.drawing import Impossible, a_working_agent, one_of
+
+
+def edit_with_the_tool(day: Day) -> None:
+    session = a_working_agent(day)
+    editing.use_the_edit_tool(day, session, *editing.a_change(day, session, session.root))
+
+
+def write_a_file(day: Day) -> None:
+    session = a_working_agent(day)
+    editing.add_a_file(day, session, session.root)
+
+
+def run_an_inline_script(day: Day) -> None:
+    session = a_working_agent(day)
+    script = editing.as_command(*editing.a_change(day, session, session.root))
+    calls.run_and_test(day, session, Part(script, Kind.EDIT))
+
+
+def remove_a_file(day: Day) -> None:
+    session = a_working_agent(day)
+    editing.delete_a_file(day, session, session.root)
+
+
+def commit_by_name(day: Day) -> None:
+    session = a_working_agent(day)
+    paths = " ".join(_changed_by(day, session))
+    if not paths:
+        raise Impossible
+    day.run(session, session.root, f"git add {paths} && git commit -qm 'Change {day.number()}'")
+
+
+def reset_a_file(day: Day) -> None:
+    session = a_working_agent(day)
+    day.run(session, session.root, f"git checkout -- {one_of(day, _changed_by(day, session))}", Kind.DISCARD)
+
+
+def stash_for_a_test(day: Day) -> None:
+    session = a_working_agent(day, lambda tree: true_writers.uncommitted(day, tree))
+    day.run(session, session.root, f"git stash -q && {day.dice.choice(calls.TESTS)} && git stash pop -q")
+    chores.end_conflict(day, session, session.root)
+
+
+def _changed_by(day: Day, session: Session) -> list[str]:
+    worktree = day.worktree(session.root)
+    changes = true_writers.uncommitted(day, worktree)
+    own = [change for change in changes if session in day.facts.writers[session.root, change]]
+    return sorted(true_writers.paths_of(day, worktree, own))
+
+
+# Counted in published sessions. Of 50 commits, 5 follow a sweeping `git add`.
+_MEASURED = {
+    commit_by_name: 45,
+    chores.commit: 5,
+    chores.push: 17,
+    calls.run_the_formatter: 23,
+    run_an_inline_script: 21,
+    remove_a_file: 9,
+    branches.switch: 3.5,
+    branches.start_a_branch: 3.5,
+    chores.rebase: 2.7,
+    chores.amend: 2.3,
+    stash_for_a_test: 2.3,
+    chores.pull: 1.4,
+    reset_a_file: 1.3,
+}
+# Estimates. The person's own steps are set high, so that most days have some.
+_ASSUMED = {
+    edit_with_the_tool: 200,
+    write_a_file: 25,
+    calls.check_the_work: 110,
+    calls.save_during_a_call: 15,
+    sessions.start_a_subagent: 8,
+    sessions.end_a_turn: 45,
+    sessions.end_a_session: 10,
+    sessions.restart_the_hub: 1,
+    editing.edit_by_hand: 20,
+    person.correct_a_line: 20,
+    person.format_on_save: 8,
+    person.claim_a_file: 2,
+    undoing.take_back: 20,
+    dividing.commit_own_changes: 5,
+    dividing.commit_a_turn: 5,
+    commands.commit_one_writer: 3,
+    commands.land_a_pull_request: 3,
+    colleague.colleague_changes_a_base: 5,
+    colleague.colleague_merges: 2,
+}
+WEIGHTS = _MEASURED | _ASSUMED
