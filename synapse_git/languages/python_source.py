@@ -25,6 +25,8 @@ _STRING_OR_COMMENT = re.compile(
 _Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _Operation = ast.BoolOp | ast.BinOp | ast.Compare | ast.IfExp | ast.Attribute | ast.Lambda
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
+_Scope = _Function | ast.Lambda | _Comprehension
+_Nameless = ast.Constant | ast.expr_context | ast.operator | ast.cmpop
 
 
 class PythonSource(PlainText):
@@ -108,8 +110,12 @@ class PythonSource(PlainText):
         while waiting:
             node, is_local = waiting.pop()
             mentions += _mentions_at(node, is_local=is_local)
-            is_local = is_local or isinstance(node, _Function | ast.Lambda | _Comprehension)
-            waiting += [(child, is_local) for child in ast.iter_child_nodes(node)]
+            if isinstance(node, ast.Name):
+                continue
+            is_local = is_local or isinstance(node, _Scope)
+            for child in ast.iter_child_nodes(node):
+                if not isinstance(child, _Nameless):  # they are a large part of the tree
+                    waiting.append((child, is_local))
         return mentions
 
 

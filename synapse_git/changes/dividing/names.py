@@ -43,6 +43,34 @@ def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
             yield from _Family(members, is_package_scoped=family in _PACKAGE_SCOPED).ties()
 
 
+def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
+    """Those of ``others``, which stay whole, that a name may tie to ``cuts``. This parses none of them."""
+    if not others:
+        return []
+    added = {other.path: words_at(other, _brought_lines(other)) for other in others}
+    removed = {other.path: _dropped_words(other) - added[other.path] for other in others}
+    all_added, all_removed = set[str]().union(*added.values()), set[str]().union(*removed.values())
+    suspects: set[str] = set()
+    for cut in cuts:
+        if not parsers.family(cut.path):
+            continue
+        dropped = _dropped_words(cut) & all_added
+        if len({*cut.paths}) > 1:
+            suspects |= _module_words(cut)
+        for name, _ in _definitions(cut.whole, dropped) - _definitions(cut.result, dropped):
+            suspects.add(_word_of(name))
+        returning = (index for index in cut.result.indexes if cut.lines[index].removed_by)
+        needed = words_at(cut, returning) & all_removed
+        if needed and cut.result.path:
+            suspects.update(_word_of(mention.name) for mention in cut.result.source.mentions(needed))
+    return [other for other in others if suspects & (added[other.path] | removed[other.path])]
+
+
+def _definitions(version: Version, words: set[str]) -> set[tuple[str, Role]]:
+    mentions = version.source.mentions(words) if version.path and words else ()
+    return {(mention.name, mention.role) for mention in mentions if mention.role in (*_DEFINING, Role.EXPORTS)}
+
+
 class _Family:
     """The files of one language. Only those are parsed whose changed lines have a word in common."""
 
@@ -180,9 +208,12 @@ def _dropped_words(cut: Cut) -> set[str]:
     """The words of the lines that the result lacks, and the file's name if that is not the same everywhere."""
     words = words_at(cut, (index for index, is_kept in enumerate(cut.selection.kept) if not is_kept))
     if len({*cut.paths}) > 1:
-        for name in _module_names(cut):
-            words |= _words_in(name.encode(errors="replace"))
+        words |= _module_words(cut)
     return words
+
+
+def _module_words(cut: Cut) -> set[str]:
+    return _words_in(" ".join(_module_names(cut)).encode(errors="replace"))
 
 
 def _module_names(cut: Cut) -> set[str]:

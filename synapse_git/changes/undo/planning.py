@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths, sqlite_files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.dividing import file_cuts
+from synapse_git.changes.dividing import file_cuts, names
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.plumbing import filters, index
@@ -235,7 +235,7 @@ def _cuts(proposal: Proposal, began: float) -> Iterator[Cut]:
     """A version from before ``began`` cannot depend on the undone changes, whatever names it uses."""
     for path, cut in proposal.cuts.items():
         span = proposal.earlier.get(path)
-        yield dataclasses.replace(cut, may_depend=not (span and span.start <= began))
+        yield dataclasses.replace(cut, may_depend=False) if span and span.start <= began else cut
 
 
 def _bystanders(work: Work, proposal: Proposal, strip: Strip, began: float) -> Iterator[Cut]:
@@ -243,7 +243,7 @@ def _bystanders(work: Work, proposal: Proposal, strip: Strip, began: float) -> I
     involved = {*proposal.steps, *proposal.cuts}
     if any(step.is_committed for step in proposal.steps.values()):
         versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
-        yield from LaterChanges(work, versions, began).cuts(involved)
+        yield from names.related(proposal.cuts.values(), [*LaterChanges(work, versions, began).cuts(involved)])
         return
     for file in file_cuts.relevant(work.files(), involved):
         lines = None if file.path in involved else file_cuts.lines_of(work, file)

@@ -127,3 +127,9 @@ def test_a_refusal_names_your_uncommitted_edit(box):
     repo = committed_turn(box, put("line 3", "BAD"))
     repo.edit("you", "f", "BAD", "BAD but mended")
     assert [(left.line, left.writers) for left in undo(repo).left] == [(3, ["you"])]
+
+
+def test_a_line_stays_out_whose_name_a_later_commit_removed(box):
+    repo = committed_turn(box, "echo 'import a' >b.py", {"a.py": "x = 1\nrate = 3\n", "b.py": "import a\na.rate\n"})
+    repo.run("you", "echo 'x = 1' >a.py; git commit -qam later")
+    assert undo(repo).refused
