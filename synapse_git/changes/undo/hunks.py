@@ -10,7 +10,7 @@ from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.undo import added_layout
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.separation import Strip
-from synapse_git.history.lines import line_matching
+from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
@@ -62,6 +62,12 @@ def only_at(places: Sequence[Place], lines: Sequence[Line], strip: Strip) -> lis
         if not line.removed_by:
             row += 1
     return result
+
+
+def only_differing(texts: Sequence[bytes], lines: Sequence[Line], strip: Strip) -> list[Line]:
+    """`only_at` the places where the file differs from ``texts``."""
+    differences = line_matching.hunks(line_owners.current(lines), texts)
+    return only_at([(hunk.start, hunk.end, len(hunk.new)) for hunk in differences], lines, strip)
 
 
 def is_spared(writer: Writer) -> bool:

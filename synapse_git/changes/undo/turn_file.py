@@ -163,7 +163,8 @@ class TurnFile:
         remainder = separation.without(indented, self._chosen.strip)
         is_mode_known = first.mode and not self._head_has_moved and self._work.records_modes
         mode = _others_mode(first, writes, others) if is_mode_known else now.mode
-        target = Blob(mode, remainder.content) if remainder.content or first.mode else MISSING
+        stays = remainder.content or (first.mode and not self._is_creation_undone(others))
+        target = Blob(mode, remainder.content) if stays else MISSING
         is_head = target == self._versions.load(self._head)
         cut = self._cut(first, target, now, remainder.selection, is_earlier=is_head)
         if not is_head and (rest := self._way_back(cut, first, writes)):
@@ -246,6 +247,15 @@ class TurnFile:
             for line in block:
                 stays_out = is_undone and is_chosen(line.removed_by)
                 yield line._replace(removed_by=frozenset({UNDO})) if stays_out else line
+
+    def _is_creation_undone(self, others: Writers) -> bool:
+        """For a file that ends up empty: is it new, and have undos taken the lines with which it was created?"""
+        if self._head.mode or UNDO not in others:
+            return False
+        for stored in self._work.store.entries_of(self._work.worktree, self.path):
+            if stored.entry.is_from_head or (stored.entry.before and not stored.entry.before.mode):
+                return stored.entry.after.size > 0
+        return False
 
     def _needs_its_creation(self, others: Writers, *, force: bool) -> bool:
         """For a file that the turns created: was it renamed, or has a later turn gone on with it?"""

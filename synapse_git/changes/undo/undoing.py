@@ -11,9 +11,10 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.changes.dividing import unchecked
+from synapse_git.changes.dividing.cuts import Paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import file_versions
-from synapse_git.changes.undo import planning
+from synapse_git.changes.undo import by_writer, hunks, planning
 from synapse_git.changes.undo import steps as undo_steps
 from synapse_git.changes.undo.planning import Plan
 from synapse_git.changes.undo.request import Done, Left, Outcome, Preview, Request, Result, Unstaged
@@ -84,7 +85,9 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         targets = {write.step.path: write.target for write in writes}
         unstaging = Unstaging(work, files, staged, plan.strip, request)
         unstaging.begin([write.step for write in writes], targets, plan.trails)
-        exact = {write.step.path: _with_exact_owners(write.step, files.get(write.step.path)) for write in writes}
+        exact = {
+            write.step.path: _with_exact_owners(write.step, files.get(write.step.path), request) for write in writes
+        }
         written = _write(work, writes, left)
         undo_id = _record(recorder, request, written, copies, cause_of, outcome.turns)
         carried = {step.moves_to for step in written if step.state}
@@ -327,7 +330,7 @@ def _record(
     return undo_id
 
 
-def _with_exact_owners(step: Step, file: FileWork | None) -> Step:
+def _with_exact_owners(step: Step, file: FileWork | None, request: Request) -> Step:
     """The undo of turns knows where it changes the file, but not whose the other lines are."""
     lines = file.owned.lines if file and not file.origin else None
     is_exact = step.places or (step.is_committed and step.target and undo_steps.is_text(step.target))
@@ -335,7 +338,17 @@ def _with_exact_owners(step: Step, file: FileWork | None) -> Step:
         return step
     content = step.target.content or b""
     texts = line_matching.split(content.replace(b"\r\n", b"\n") if file.state.stored else content)
-    return step._replace(owned=file.owned._replace(lines=file_versions.written(lines, step.heir, texts, step.places)))
+    if step.is_committed:
+        # The writer's uncommitted changes go first. Otherwise they would stay on record, as rewritten by the heir.
+        strip = by_writer.stripper(request, inherited=True)
+        chosen = hunks.only_differing(texts, lines, strip)
+        _, lines = hunks.without(Paths(step.path, step.path, step.path), chosen, strip)
+    known, result = set(lines), []
+    for line in file_versions.written(lines, step.heir, texts, step.places):
+        is_undone = line.removed_by and line not in known and any(map(request.selects, line.added_by))
+        if not is_undone:
+            result.append(line)
+    return step._replace(owned=file.owned._replace(lines=result))
 
 
 def _set_owners(work: Work, step: Step, *, was_clean: bool) -> None:

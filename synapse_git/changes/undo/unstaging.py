@@ -16,7 +16,7 @@ from synapse_git.changes.undo.trails import Trail
 from synapse_git.changes.work import separation, staged_versions, worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.work.separation import Strip
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.recording.checkout.reading import has_content
@@ -103,12 +103,10 @@ class Unstaging:
         """The staged version without the undone changes that HEAD lacks. The undo of a commit is not staged."""
         if not (entry and step.target and step.target.mode and file.divisible_lines):
             return {}
-        texts = line_owners.current(file.divisible_lines)
         result = step.target.content or b""
         if file.state.stored:
             result = result.replace(b"\r\n", b"\n")
-        places = [(hunk.start, hunk.end, 0) for hunk in line_matching.hunks(texts, line_matching.split(result))]
-        lines = hunks.only_at(places, file.divisible_lines, self._strip_agent)
+        lines = hunks.only_differing(line_matching.split(result), file.divisible_lines, self._strip_agent)
         staged = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
         if not staged:
             return {}

@@ -133,3 +133,11 @@ def test_a_line_stays_out_whose_name_a_later_commit_removed(box):
     repo = committed_turn(box, "echo 'import a' >b.py", {"a.py": "x = 1\nrate = 3\n", "b.py": "import a\na.rate\n"})
     repo.run("you", "echo 'x = 1' >a.py; git commit -qam later")
     assert undo(repo).refused
+
+
+def test_a_line_that_the_turn_changed_again_after_its_commit_goes_as_your_change(box):
+    repo = committed_turn(box, "echo 'f(1,2)' >>f")
+    repo.edit("ana", "f", "1,2", "1, 2")
+    undo(repo)
+    assert "-f(1,2)" in repo.synapse("diff", "you")
+    assert "f(1" not in repo.synapse("diff", "ana")
