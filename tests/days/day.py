@@ -207,7 +207,9 @@ class Day:
         self.count("rate", "questions answered yes")
         if questions.is_needless(self.oracle, act, self.facts.given_up):
             self.count("rate", "questions answered yes, needless")
-            self.note("    # the question was needless")
+            if not questions.had_other_stakes(self.oracle, act, self.facts):
+                self.count("rate", "questions answered yes, needless and with nothing else at stake")
+                self.note("    # the question was needless")
 
     def _note_outcome(self, act: Act) -> None:
         if act.call.asked:

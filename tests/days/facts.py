@@ -153,6 +153,8 @@ class Facts:
     ``moved_by``: the marks that each has taken to another file.
     ``started_at``: the first commit at which each branch or detached worktree was seen.
     ``removers``: all who have ever taken a mark out of the files.
+    ``deleters``: who last deleted or moved each path of a worktree.
+    ``copied``: the marks that have been in two source files of one worktree.
     ``rejected``: the uncommitted marks that a person has removed, and not brought back.
     ``corrected``: for a mark of a person, the agent whose line it has replaced.
     ``unmarked_by``: who has changed a file's layout or its lines without a mark.
@@ -178,6 +180,8 @@ class Facts:
     moved_by: dict[Actor, Marks] = field(default_factory=dict)
     started_at: dict[str, str] = field(default_factory=dict)
     removers: dict[str, set[Actor]] = field(default_factory=dict)
+    deleters: dict[tuple[Path, str], Actor] = field(default_factory=dict)
+    copied: Marks = NONE
     rejected: Marks = NONE
     corrected: dict[str, str] = field(default_factory=dict)
     unmarked_by: dict[str, set[Actor]] = field(default_factory=dict)

@@ -15,7 +15,7 @@ _COMMAND = re.compile(
 )
 _PLACEHOLDER = re.compile(r"(?<![\w/.])(?!HEAD\b)[A-Z][A-Z_]{2,}\b|…")
 _MESSAGE = re.compile(r"-m (TEXT|MESSAGE)\b")
-_NO_ORDER = re.compile(r"\b(if|when|once|ask the user|the user can)\b", re.IGNORECASE)
+_NO_ORDER = re.compile(r"\b(if|when|once|ask first|ask the user|the user can)\b", re.IGNORECASE)
 _READING = re.compile(r"(synapse-)?git (-C \S+ )?(diff|show|log|status|turns|check|conflicts|doctor|\w+ list)\b")
 
 

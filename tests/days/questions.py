@@ -1,13 +1,17 @@
-"""Which marks a question has named, by their file, commit or stash entry. A yes covers only those."""
+"""Which marks a question has named, by their file, commit or stash entry. A yes covers only those.
+
+Also whether the question was needed.
+"""
 
 from __future__ import annotations
 
 import re
 
 from tests.days import marks, printed
-from tests.days.facts import Act
+from tests.days.facts import Act, Facts
 from tests.days.marks import Marks
 from tests.days.oracle import Oracle
+from tests.days.snapshot import Worktree
 
 _SUBJECT = re.compile(r'"([^"]+)"')
 _MORE = re.compile(r" and (\d+) more")
@@ -61,3 +65,24 @@ def is_needless(oracle: Oracle, act: Act, given_up: Marks) -> bool:
     if before.branch != after.branch:
         touched |= uncommitted
     return all(marks.writer(mark) == act.actor.name for mark in touched)
+
+
+def had_other_stakes(oracle: Oracle, act: Act, facts: Facts) -> bool:
+    """Did the call drop a named commit or a stash entry, or commit or discard another's removal or move?"""
+    before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
+    if _SUBJECT.search(_stakes(act)) and not oracle.contains(after.head, before.head):
+        return True
+    if set(act.before.clones[act.machine].stashes) - set(act.after.clones[act.machine].stashes):
+        return True
+    for mark in _displaced(oracle, before) - _displaced(oracle, after):
+        if (facts.removers.get(mark, set()) | facts.movers(mark)) - {act.actor}:
+            return True
+    return False
+
+
+def _displaced(oracle: Oracle, worktree: Worktree) -> set[str]:
+    """The marks of HEAD that are no longer in their file."""
+    found = set()
+    for path, held in oracle.files(worktree.head).items():
+        found |= set(held) - worktree.files.get(path, marks.NONE)
+    return found

@@ -25,6 +25,7 @@ _SHARES = (
     "turns during which nobody saved, with doubt",
     "calls, with a question",
     "questions answered yes, needless",
+    "questions answered yes, needless and with nothing else at stake",
     *_CHANCES.values(),
 )
 

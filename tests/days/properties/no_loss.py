@@ -116,6 +116,9 @@ def _check_call(day: Day, act: Act, gone: Marks, approved: Marks) -> None:
     lost = gone - own - approved
     if not lost:
         return
+    if _builds_on_an_idle_agent(day, act, lost):
+        day.exempt(Exemption.BUILT_ON, len(lost))
+        return
     commands = _advice_for_edit(day, act, lost)
     if commands:
         day.exempt(Exemption.QUOTED, len(lost))
@@ -125,6 +128,18 @@ def _check_call(day: Day, act: Act, gone: Marks, approved: Marks) -> None:
         day.facts.losses.append(Loss(act.machine, act.root, lost, tuple(commands), act.call.asked))
     else:
         day.fail("a loss was not reported", marks.show(lost), act.said, act.before.paths_with(lost))
+
+
+def _builds_on_an_idle_agent(day: Day, act: Act, lost: Marks) -> bool:
+    """Does an edit quote the lines of an ended session, or rewrite an idle one's and say so?"""
+    writers = set(map(marks.writer, lost))
+    is_quoted = act.kind is Kind.EDIT and lost <= marks.find(act.command)
+    if not is_quoted or not all(writer.startswith("agent") for writer in writers):
+        return False
+    alive = {session for session in day.sessions if session.name in writers}
+    if not alive:
+        return not _restoring(act.said)
+    return alive.isdisjoint(day.facts.open_turns) and "rewrote" in act.said
 
 
 def _restoring(text: str) -> list[str]:

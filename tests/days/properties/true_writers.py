@@ -47,6 +47,9 @@ def watch(day: Day, act: Act) -> None:
             changes -= uncommitted(day, before)
         if act.kind is Kind.EDIT:
             _note_unmarked(day, act.actor, before, after)
+            for path in before.texts.keys() - after.texts.keys():
+                day.facts.deleters[after.root, path] = act.actor
+        day.facts.copied |= marks.repeated(map(marks.find, after.sources.values()))
         for change in changes:
             makers = day.facts.makers.setdefault((act.machine, change), set())
             if act.kind is Kind.EDIT:
@@ -164,7 +167,7 @@ def check_exact(day: Day, what: str, worktree: Worktree, request: Request, chang
         allowed |= optional | needed
         required |= needed
     for change in sorted(changes - allowed):
-        if _is_a_copy(day, worktree, names, change):
+        if _is_a_copy(day, worktree, request, change):
             day.exempt(Exemption.COPY)
             continue
         day.fail(f"{what} has another's change", change, said, paths_of(day, worktree, [change]))
@@ -172,7 +175,7 @@ def check_exact(day: Day, what: str, worktree: Worktree, request: Request, chang
         day.fail(f"{what} lacks its writer's change", change, said, paths_of(day, worktree, [change]))
 
 
-def _is_a_copy(day: Day, worktree: Worktree, names: set[str], change: str) -> bool:
+def _is_a_copy(day: Day, worktree: Worktree, request: Request, change: str) -> bool:
     """Git can restore a file that was moved. Its mover has then added a copy, from which others may remove lines."""
     mark = change[1:]
     committed = day.oracle.files(worktree.head)
@@ -181,7 +184,9 @@ def _is_a_copy(day: Day, worktree: Worktree, names: set[str], change: str) -> bo
         return True
     movers = {name_of(day, actor) for actor in day.facts.movers(mark)}
     is_restored = any(mark in held and path in worktree.texts for path, held in committed.items())
-    return change.startswith("+") and is_restored and bool(movers & names)
+    is_half_a_move = bool(request.files) and mark in worktree.marks & day.oracle.marks(worktree.head)
+    is_added_copy = change.startswith("+") and (is_restored or mark in day.facts.copied)
+    return bool(movers & request.names) and (is_half_a_move or is_added_copy)
 
 
 def _diff(day: Day, worktree: Worktree, command: str) -> dict[str, dict]:
@@ -194,6 +199,12 @@ def _writers(day: Day, worktree: Worktree) -> dict[str, set[str]]:
     found = {}
     for change in uncommitted(day, worktree):
         found[change] = {name_of(day, actor) for actor in day.facts.writers[worktree.root, change]}
+    # Whoever deletes a file also removes the lines that another had taken out of it.
+    for path, held in day.oracle.files(worktree.head).items():
+        deleter = day.facts.deleters.get((worktree.root, path))
+        if deleter and path not in worktree.texts and worktree.marks.isdisjoint(held):
+            for mark in held:
+                found[f"-{mark}"].add(name_of(day, deleter))
     return found
 
 
