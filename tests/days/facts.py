@@ -154,6 +154,7 @@ class Facts:
     ``started_at``: the first commit at which each branch or detached worktree was seen.
     ``removers``: all who have ever taken a mark out of the files.
     ``deleters``: who last deleted or moved each path of a worktree.
+    ``replaced``: the marks that an agent's edit has replaced, and that were not its own.
     ``copied``: the marks that have been in two source files of one worktree.
     ``rejected``: the uncommitted marks that a person has removed, and not brought back.
     ``corrected``: for a mark of a person, the agent whose line it has replaced.
@@ -181,6 +182,7 @@ class Facts:
     started_at: dict[str, str] = field(default_factory=dict)
     removers: dict[str, set[Actor]] = field(default_factory=dict)
     deleters: dict[tuple[Path, str], Actor] = field(default_factory=dict)
+    replaced: Marks = NONE
     copied: Marks = NONE
     rejected: Marks = NONE
     corrected: dict[str, str] = field(default_factory=dict)

@@ -9,20 +9,30 @@ from pathlib import Path
 import pytest
 
 from tests.days import printed, programs, report, worlds
-from tests.days.play import play, theme_of
+from tests.days.limits import Finding
+from tests.days.play import Outcome, play, theme_of
 from tests.days.steps.drawing import Theme
 
-SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839, 1000)
+SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
+# An ordinary and a varied day, and how many of their steps are played.
+SHORT_DAYS = {18: 18, 155: 18}
 
 
 @pytest.fixture(scope="module")
 def outcome_of():
     with programs.installed() as directory:
-        yield functools.cache(lambda seed: play(seed, directory, basic=True))
+        yield functools.cache(lambda seed: play_fixed(seed, directory))
+
+
+def play_fixed(seed, directory):
+    if seed in SHORT_DAYS:
+        return play(seed, directory, steps=SHORT_DAYS[seed])
+    assert seed in SEEDS
+    return play(seed, directory, basic=True)
 
 
 def can_be_played(seed):
-    return worlds.draw(seed, basic=True).names["attributes"] != "LFS" or shutil.which("git-lfs")
+    return worlds.draw(seed, basic=seed in SEEDS).names["attributes"] != "LFS" or shutil.which("git-lfs")
 
 
 @pytest.mark.parametrize("row", worlds.ROWS)
@@ -34,7 +44,7 @@ def test_the_seeds_cover_every_theme():
     assert set(map(theme_of, SEEDS)) == set(Theme)
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", [*SEEDS, *SHORT_DAYS])
 def test_a_day_violates_no_property(outcome_of, seed):
     if not can_be_played(seed):
         pytest.skip("needs git-lfs")
@@ -43,8 +53,8 @@ def test_a_day_violates_no_property(outcome_of, seed):
 
 
 def test_the_days_exercise_every_property_and_are_not_mostly_refused(outcome_of):
-    counts = report.total([outcome_of(seed) for seed in SEEDS if can_be_played(seed)])
-    assert {name[0] for table, name in counts if table == "property"} == set("1234567")
+    counts = report.total([outcome_of(seed) for seed in (*SEEDS, *SHORT_DAYS) if can_be_played(seed)])
+    assert {name[0] for table, name in counts if table == "property"} == set("12345678")
     assert not report.mostly_refused(counts)
 
 
@@ -66,3 +76,24 @@ def test_the_simulation_imports_nothing_of_the_product():
 )
 def test_printed_commands_are_told_from_prose_and_placeholders(text, commands):
     assert printed.commands(text) == commands
+
+
+@pytest.mark.parametrize(
+    ("text", "orders"),
+    [
+        ("Bring it back: synapse-git recover a.py", ["synapse-git recover a.py"]),
+        ("Only your lines:  synapse-git commit -m TEXT", ["synapse-git commit -m Advised"]),
+        ("If the user wants it back: synapse-git recover a.py", []),
+        ("To see its change: git diff main", []),
+        ("Instead:\n  synapse-git commit -m MESSAGE  # commits your lines", []),
+    ],
+)
+def test_an_agent_obeys_only_a_remedy_without_a_condition(text, orders):
+    assert printed.orders(text) == orders
+
+
+def test_the_summary_gives_ordinary_days_and_the_others_apart():
+    outcomes = [Outcome(seed, worlds.draw(seed).mix, [], report.Counts(), []) for seed in range(4)]
+    outcomes[1].findings.append(Finding("a fault", "its detail"))
+    summary = " ".join(report.summary(outcomes).split())
+    assert "0 of 2, 0.0 % 1 of 2, 50.0 % days, with a violation" in summary

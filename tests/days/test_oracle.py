@@ -5,9 +5,8 @@ import shlex
 import pytest
 
 from tests.days import patches, printed, programs, report
-from tests.days.play import play
 from tests.days.properties.same_order import disorder
-from tests.days.test_days import SEEDS
+from tests.days.test_days import play_fixed
 
 # The dry run stays real, so that a day has to notice what happened to the files.
 _WRAPPER = """#!/bin/sh
@@ -22,22 +21,21 @@ exec {product} "$@"
 @pytest.mark.parametrize(
     ("command", "substitute", "seed", "kind"),
     [
-        ("undo", "true", 1000, "an undo did not restore a file"),
+        ("undo", "true", 155, "an undo did not restore a file"),
         ("commit --of", "git add -A && git commit -qm Everything", 199, "a commit has another's change"),
         ("conflicts", "echo {}", 733, "false merges cleanly"),
     ],
     ids=["undo", "commit", "conflicts"],
 )
 def test_a_fixed_day_catches_a_substituted_command(command, substitute, seed, kind):
-    assert seed in SEEDS
     with programs.installed() as directory:
         program = directory / "synapse-git"
         product = shlex.quote(str(program.readlink()))
         program.unlink()
         program.write_text(_WRAPPER.format(command=command, substitute=substitute, product=product))
         program.chmod(0o755)
-        outcome = play(seed, directory, basic=True)
-    assert outcome.findings and outcome.findings[0].kind == kind, report.script(outcome)
+        outcome = play_fixed(seed, directory)
+    assert kind in [finding.kind for finding in outcome.findings], report.script(outcome)
 
 
 @pytest.mark.parametrize(

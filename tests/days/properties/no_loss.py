@@ -131,10 +131,10 @@ def _check_call(day: Day, act: Act, gone: Marks, approved: Marks) -> None:
 
 
 def _builds_on_an_idle_agent(day: Day, act: Act, lost: Marks) -> bool:
-    """Does an edit quote the lines of an ended session, or rewrite an idle one's and say so?"""
+    """Does the call name the files of an ended session's lines, or rewrite an idle one's and say so?"""
     writers = set(map(marks.writer, lost))
-    is_quoted = act.kind is Kind.EDIT and lost <= marks.find(act.command)
-    if not is_quoted or not all(writer.startswith("agent") for writer in writers):
+    is_named = all(printed.names(act.command, path) for path in act.before.paths_with(lost))
+    if not is_named or not act.removed >= lost or not all(writer.startswith("agent") for writer in writers):
         return False
     alive = {session for session in day.sessions if session.name in writers}
     if not alive:

@@ -40,6 +40,9 @@ def watch(day: Day, act: Act) -> None:
     if act.kind is Kind.EDIT and act.root in act.before.worktrees and act.moved:
         day.facts.moved_by[act.actor] = day.facts.moved_by.get(act.actor, marks.NONE) | act.moved
     _note_adopted(day, act)
+    day.facts.replaced -= act.added
+    if act.kind is Kind.EDIT and act.added and isinstance(act.actor, Session):
+        day.facts.replaced |= {mark for mark in act.removed if marks.writer(mark) != act.actor.name}
     for after in act.after.worktrees_of(act.machine):
         before = act.before.worktrees.get(after.root, after)
         changes = uncommitted(day, after)
@@ -90,7 +93,9 @@ def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
         if " or " in name:
             no_doubt.check_diff(day, changes, said)
         else:
-            check_exact(day, "a diff", worktree, Request({name}), changes, said)
+            check_exact(
+                day, "a diff", worktree, Request({name}), changes - _rewritten(day, worktree, name, changes), said
+            )
         same_order.check(day, "a diff", patches.sides(patch), said)
         shown |= changes
     if missing := frozenset(writers) - shown:
@@ -99,6 +104,17 @@ def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
         alone = _diff(day, worktree, f"diff {writer}")
         if alone != {writer: everybodys[writer]}:
             day.fail("a writer's diff is not its part of the whole", writer, f"{alone}\n{everybodys}")
+
+
+def _rewritten(day: Day, worktree: Worktree, name: str, changes: Marks) -> set[str]:
+    """The writer's own lines on which an agent has built. Its diff may show them as they were written."""
+    found = set()
+    for mark in day.facts.replaced - worktree.marks:
+        makers = day.facts.makers.get((worktree.machine, f"+{mark}"), ())
+        if f"+{mark}" in changes and any(name_of(day, maker) == name for maker in makers):
+            found.add(f"+{mark}")
+    day.exempt(Exemption.REWRITTEN, len(found))
+    return found
 
 
 def _note_adopted(day: Day, act: Act) -> None:
