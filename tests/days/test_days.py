@@ -15,7 +15,7 @@ from tests.days.steps.drawing import Theme
 
 SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
 # An ordinary and a varied day, and how many of their steps are played.
-SHORT_DAYS = {18: 18, 155: 18}
+SHORT_DAYS = {18: 18, 155: 24}
 
 
 @pytest.fixture(scope="module")
