@@ -158,6 +158,7 @@ class Facts:
     ``copied``: the marks that have been in two source files of one worktree.
     ``rejected``: the uncommitted marks that a person has removed, and not brought back.
     ``corrected``: for a mark of a person, the agent whose line it has replaced.
+    ``enclosed``: the marks that a person has written between two uncommitted ones of an agent.
     ``unmarked_by``: who has changed a file's layout or its lines without a mark.
     ``doubtable``: the marks whose writer may be in doubt.
     ``claimed``: the files on which a person holds a typed claim.
@@ -186,6 +187,7 @@ class Facts:
     copied: Marks = NONE
     rejected: Marks = NONE
     corrected: dict[str, str] = field(default_factory=dict)
+    enclosed: Marks = NONE
     unmarked_by: dict[str, set[Actor]] = field(default_factory=dict)
     doubtable: Marks = NONE
     circumstances: dict[str, str] = field(default_factory=dict)

@@ -57,11 +57,15 @@ class Worktree:
 
 @dataclass(frozen=True)
 class Clone:
-    """``refs``: the commits of local and remote-tracking branches, as ``main`` and ``origin/main``."""
+    """``refs``: the commits of local and remote-tracking branches, as ``main`` and ``origin/main``.
+
+    ``rebased``: the tips to which an abort of the stopped rebases would return.
+    """
 
     refs: dict[str, str]
     branches: tuple[str, ...]
     stashes: tuple[str, ...]
+    rebased: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -82,7 +86,7 @@ class Snapshot:
         """The marks in any file, index, stash entry or branch. What only a reflog has is gone."""
         commits = list(self.remote.values())
         for clone in self.clones.values():
-            commits += clone.stashes
+            commits += clone.stashes + clone.rebased
             commits += [clone.refs[branch] for branch in clone.branches]
         found = marks.union(map(oracle.history, commits))
         for worktree in self.worktrees.values():
@@ -115,9 +119,14 @@ def _clone(machine: Machine) -> Clone:
         stashes = [line.split()[1] for line in log.read_text().splitlines()]
     # A rebase or merge that has stopped holds its autostash in a file.
     for name in ("rebase-merge/autostash", "MERGE_AUTOSTASH"):
-        for file in (*git_dir.glob(name), *git_dir.glob(f"worktrees/*/{name}")):
-            stashes.append(file.read_text().strip())
-    return Clone(refs, tuple(branches), tuple(stashes))
+        stashes += _read_in_each_worktree(git_dir, name)
+    rebased = _read_in_each_worktree(git_dir, "rebase-merge/orig-head")
+    return Clone(refs, tuple(branches), tuple(stashes), tuple(rebased))
+
+
+def _read_in_each_worktree(git_dir: Path, name: str) -> list[str]:
+    files = (*git_dir.glob(name), *git_dir.glob(f"worktrees/*/{name}"))
+    return [file.read_text().strip() for file in files]
 
 
 def _worktrees(machine: Machine) -> Iterator[Worktree]:

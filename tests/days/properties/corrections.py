@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from tests.days import marks
 from tests.days.day import Day
 from tests.days.facts import Act, Kind
@@ -16,6 +18,16 @@ def watch(day: Day, act: Act) -> None:
         writer = day.facts.corrected.get(mark, marks.writer(mark))
         if writer != act.machine.name:
             day.facts.corrected.update(dict.fromkeys(act.added, writer))
+    _note_enclosed(day, act)
+
+
+def _note_enclosed(day: Day, act: Act) -> None:
+    """Record new lines between two of one agent's. They may stay corrections when a neighbour goes."""
+    worktree = act.after.worktrees[act.root]
+    for above, run, below in _persons_runs(day, worktree):
+        is_uncommitted = day.oracle.marks(worktree.head).isdisjoint((above, below))
+        if above and is_uncommitted and marks.writer(above) == marks.writer(below):
+            day.facts.enclosed |= act.added.intersection(run)
 
 
 def taken_along(day: Day, worktree: Worktree, own: set[str]) -> tuple[set[str], set[str]]:
@@ -23,19 +35,26 @@ def taken_along(day: Day, worktree: Worktree, own: set[str]) -> tuple[set[str], 
 
     A line must go if it is between two of the agent's, or has replaced one and touches another.
     """
+    optional, needed = set(), set()
+    for above, run, below in _persons_runs(day, worktree):
+        neighbours = [marks.writer(edge) for edge in (above, below) if f"+{edge}" in own]
+        for mark in run:
+            if mark in day.facts.corrected or mark in day.facts.enclosed:
+                optional.add(f"+{mark}")
+            if len(neighbours) == 2 or day.facts.corrected.get(mark) in neighbours:
+                optional.update(f"+{other}" for other in run)
+                needed.add(f"+{mark}")
+    return optional, needed - {f"+{mark}" for mark in day.facts.doubtable}
+
+
+def _persons_runs(day: Day, worktree: Worktree) -> Iterator[tuple[str, list[str], str]]:
+    """Each run of the person's uncommitted marks, between the marks above and below it."""
     committed = day.oracle.marks(worktree.head)
-    optional = {f"+{mark}" for mark in worktree.marks - committed if mark in day.facts.corrected}
-    needed = set()
     for text in worktree.sources.values():
         above, run = "", []
         for mark in (*marks.in_order(text), ""):
             if marks.writer(mark) == worktree.machine.name and mark not in committed:
                 run.append(mark)
-                continue
-            neighbours = [marks.writer(edge) for edge in (above, mark) if f"+{edge}" in own]
-            for line in run:
-                if len(neighbours) == 2 or day.facts.corrected.get(line) in neighbours:
-                    optional.update(f"+{other}" for other in run)
-                    needed.add(f"+{line}")
-            above, run = mark, []
-    return optional, needed - {f"+{mark}" for mark in day.facts.doubtable}
+            else:
+                yield above, run, mark
+                above, run = mark, []

@@ -40,7 +40,8 @@ def watch(day: Day, act: Act) -> None:
     if act.kind is Kind.EDIT and act.root in act.before.worktrees and act.moved:
         day.facts.moved_by[act.actor] = day.facts.moved_by.get(act.actor, marks.NONE) | act.moved
     _note_adopted(day, act)
-    day.facts.replaced -= act.added
+    if "--beside" not in act.command:
+        day.facts.replaced -= act.added
     if act.kind is Kind.EDIT and act.added and isinstance(act.actor, Session):
         day.facts.replaced |= {mark for mark in act.removed if marks.writer(mark) != act.actor.name}
     for after in act.after.worktrees_of(act.machine):
@@ -109,7 +110,7 @@ def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
 def _rewritten(day: Day, worktree: Worktree, name: str, changes: Marks) -> set[str]:
     """The writer's own lines on which an agent has built. Its diff may show them as they were written."""
     found = set()
-    for mark in day.facts.replaced - worktree.marks:
+    for mark in day.facts.replaced - marks.find("".join(worktree.sources.values())):
         makers = day.facts.makers.get((worktree.machine, f"+{mark}"), ())
         if f"+{mark}" in changes and any(name_of(day, maker) == name for maker in makers):
             found.add(f"+{mark}")

@@ -72,7 +72,8 @@ def _a_file(day: Day, turn: Turn) -> Act:
 def _some_lines(day: Day, turn: Turn) -> Act:
     require(day, "undo", "PATH:")
     path, lines = _a_written_file(day, turn)
-    if not turn.earlier.get(path) or turn.moved:
+    is_one_piece = "filter=" in day.world.attributes.rule and path.endswith(".txt")
+    if is_one_piece or not turn.earlier.get(path) or turn.moved:
         raise Impossible
     first, last = sorted(day.dice.choices(list(lines), k=2))
     place = str(first) if first == last else f"{first}-{last}"
