@@ -194,6 +194,8 @@ class Mainlines:
         """A bare repository has no checkout of its own, so its first worktree stands in."""
         if os.path.basename(self.common_dir) == ".git":
             return os.path.dirname(self.common_dir)
+        if root := self._values.get("core.worktree"):  # a submodule
+            return os.path.normpath(os.path.join(self.common_dir, root))
         return next(iter(checkout.all_of(self.common_dir, os.environ)), self.common_dir)
 
     # ---- remotes ----

@@ -116,6 +116,8 @@ def test_a_submodule_lands_by_its_own_settings_from_a_worktree_in_its_git_dir(pr
             assert "would damage" in agent.run(f"rm -rf {path}", check=False).refusal
     outcome = project.outcome("fix", cwd=lib)
     assert (outcome["reason"], outcome["into"]) == ("tests", "main")
+    (lib / ".synapse.toml").write_text('[land]\nbases = ["fix"]\n')
+    assert "long-lived" in project.outcome("fix", "--dry-run", cwd=lib)["detail"]
 
 
 def test_an_agent_lands_from_a_script_only_after_a_yes(project):
