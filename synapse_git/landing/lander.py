@@ -17,7 +17,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages import claims, combine, dependencies, remarks, submodules
+from synapse_git.landing.stages import claims, combine, dependencies, partial_reverts, remarks, submodules
 from synapse_git.landing.stages.checks import check_finished
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate, Destination, Destinations
@@ -81,6 +81,7 @@ class Lander:
         outcome.into, outcome.is_inferred = main.name, destination.is_inferred
         if branches.is_merged(self._here, branch, main):
             outcome.status = Status.ALREADY
+            outcome.notes += partial_reverts.notes(self._here, branch, main)
         elif not is_named and (why := destination.why_only_by_name(branch)):
             outcome.status, outcome.failure = Status.SKIPPED, why
         else:

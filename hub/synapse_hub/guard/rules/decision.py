@@ -25,6 +25,7 @@ from synapse_hub.guard.rules.facts import (
     Fact,
     File,
     Finding,
+    ForcedPermanentBranch,
     ForeignProcess,
     ForeignWorktree,
     HeadMove,
@@ -166,6 +167,8 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
         case Landing(reason, by_hand):
             ways = [] if by_hand else ["To only try it:  synapse-git land --dry-run"]
             return _ask(permission.question(command, reason), *ways)
+        case ForcedPermanentBranch(branch):
+            return _ask(f"{command} would take commits off the remote's {texts.said(branch)}. Others may build on it.")
         case PushToMain():
             return _push_to_main(command, fact)
         case SignalledProcesses():

@@ -339,6 +339,13 @@ class PushToMain:
     current: str = ""
 
 
+@dataclass(frozen=True)
+class ForcedPermanentBranch:
+    """A push would rewrite or delete a remote's ``branch`` that teams keep, such as ``dev``."""
+
+    branch: str
+
+
 class ForeignProcess(NamedTuple):
     """The process of the live ``agent``, or one that it has started. Without an agent, it is the hub."""
 
@@ -397,6 +404,7 @@ Fact: TypeAlias = (
     | Privileged
     | Landing
     | PushToMain
+    | ForcedPermanentBranch
     | SignalledProcesses
     | PrunedWorktree
     | Claimed

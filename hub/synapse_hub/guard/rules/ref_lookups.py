@@ -15,7 +15,14 @@ from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.claims import holders
-from synapse_hub.guard.rules import file_lookups, git_dir_lookups, kept_edits, named_commits, unbranched_commits
+from synapse_hub.guard.rules import (
+    file_lookups,
+    git_dir_lookups,
+    kept_edits,
+    named_commits,
+    push_rewrites,
+    unbranched_commits,
+)
 from synapse_hub.guard.rules.facts import (
     INHERITED,
     OWN,
@@ -25,6 +32,7 @@ from synapse_hub.guard.rules.facts import (
     Conflict,
     DroppedCommits,
     Fact,
+    ForcedPermanentBranch,
     HeadMove,
     Owner,
     Rewind,
@@ -346,8 +354,11 @@ def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
 
 def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:
     """A remote's ``branch`` goes from the commit ``old`` to ``new``, or is deleted. A rebased commit is not dropped."""
+    if push_rewrites.forces_permanent_branch(here, branch, old, new):
+        yield ForcedPermanentBranch(branch)
     if new:
-        dropped = _commits(here, "--cherry-pick", "--right-only", "--no-merges", f"{new}...{old}")
+        replaced = push_rewrites.replaced_by_base(here, branch, old, new)
+        dropped = _commits(here, "--cherry-pick", "--right-only", "--no-merges", f"{new}...{old}", "--not", *replaced)
     else:
         dropped = _commits(here, old, "--not", f"--exclude={remote}/{branch}", "--remotes", *_local_refs(scene))
     makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}

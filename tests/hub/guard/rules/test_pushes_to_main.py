@@ -92,3 +92,20 @@ def test_a_push_from_a_script_is_stopped_by_gits_hook(box, agent):
     refused = agent.run(f"sh {script}", check=False)
     assert refused.status and "would move main" in refused.text
     assert agent.run(f"sh {script}", yes=True).question
+
+
+def test_forcing_its_own_commit_asks_only_on_a_permanent_branch(agent):
+    agent.run("git commit -q --allow-empty -m own && git push -q origin HEAD:dev HEAD:topic")
+    agent.run("git commit -q --allow-empty --amend -m other")
+    assert "the remote's dev" in agent.dry_run("git push -f origin HEAD:dev").question
+    assert not agent.dry_run("git push -f origin HEAD:topic").question
+
+
+def test_a_restacked_branch_may_drop_the_commit_that_the_user_has_amended_in_its_base(box, repo, agent):
+    sh(box, repo, "echo draft >low; git add low; git commit -qm low; git push -q origin Fix:Fix; git switch -qc upper")
+    agent.run("echo up >up && git add up && git commit -qm up && git push -q origin upper")
+    sh(box, repo, "git switch -q Fix; echo final >low; git commit -qam low --amend; git push -qf origin Fix:Fix")
+    sh(box, repo, "git rebase -q --onto Fix upper^ upper")
+    assert agent.dry_run("git push -f origin upper").question
+    sh(box, repo, "git config branch.upper.synapseBase origin/Fix")
+    assert not agent.dry_run("git push -f origin upper").question
