@@ -123,7 +123,10 @@ class ToolCall:
             is_single=len(intent.commands) <= 1,
         )
         named = run.checkouts.locate(intent.named)
-        places = [here for here, _ in named] if intent.is_edit else run.home_and(named)
+        if intent.is_edit:
+            places = [here for here, _ in named]
+        else:
+            places = run.home_and([*named, *run.in_other_repositories(intent.program_directories)])
         self._enter(run, intent)
         shared = stages.shared_files.among(places, intent.named)
         with stages.shared_files.turn(self.agent, shared):
