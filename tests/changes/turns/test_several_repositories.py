@@ -70,3 +70,30 @@ def test_either_repository_can_keep_prompts_and_answers_off_the_record(box, proj
     take_turn(SimulatedAgent.started(box, api), "secret", web / "page")
     box.done("git", "config", "synapse.guard.showTask", "true", cwd=projects[private])
     assert listed(box, web) == new_answers(box, web) == [""]
+
+
+def test_undo_prints_the_command_for_the_same_turns_in_the_other_repository(box, projects):
+    api, web = projects
+    agent = SimulatedAgent.started(box, api)
+    take_turn(agent, "first", web / "kept")
+    take_turn(agent, "second", api / "route")
+    take_turn(agent, "third", web / "page")
+    run_advice(box, box.synapse("undo", "--last", "--dry-run"))
+    assert (web / "page").exists()
+    run_advice(box, box.synapse("undo", "--since", "2"))
+    assert box.done("git", "status", "-s") == ""
+    assert box.done("git", "status", "-s", cwd=web) == "?? kept\n"
+
+
+def test_a_script_a_reset_or_a_commit_begins_the_turn_in_another_repository(box, projects):
+    api, _ = projects
+    agent = SimulatedAgent.started(box, api.parent)
+    take_turn(agent, "write", api / "src/b.py")
+    agent.event("UserPromptSubmit", prompt="script")
+    assert agent.run("""cd api && python3 -c "open('src/a.py', 'w').write('other')" """).ok
+    agent.event("UserPromptSubmit", prompt="reset")
+    assert "earlier turns" in agent.run("git -C api restore src/b.py").told
+    agent.event("UserPromptSubmit", prompt="save")
+    assert agent.run("git -C api commit -qam work").ok
+    agent.event("Stop")
+    assert listed(box, api, "commits") == [[], [], [], box.done("git", "rev-parse", "HEAD").split()]
