@@ -16,6 +16,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules import (
+    autostashes,
     file_lookups,
     git_dir_lookups,
     kept_edits,
@@ -150,6 +151,8 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
             yield from _unpushed_work(scene, here, head, target)
         return
     at_work = scene.at_work(here)
+    if at_work.edited and effect.with_content and target and _keeps_everything(scene, here, head, span):
+        at_work = at_work._replace(edited=())
     present = {*at_work.agents, *scene.sessions_in(here)}
     if any(one.name and one.name not in present for one in authors):
         # An agent that works elsewhere loses nothing while another branch has its commits.
@@ -159,6 +162,18 @@ def rewound(scene: Scene, here: Checkout, effect: Rewinds) -> Iterator[Fact]:
         )
     makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}
     yield Rewind(authors, at_work, certain, named_commits.of_others(here, makers))
+
+
+def _keeps_everything(scene: Scene, here: Checkout, head: _Head, span: Sequence[str]) -> bool:
+    """Does another local branch or tag have the commits that a reset drops, while the person is not typing?
+
+    If the reset also discards edits, that is a finding of its own.
+    """
+    if not head.branch or kept_edits.typed_files(scene, here) != set():
+        return False
+    if not autostashes.differing(here, "--cached").isdisjoint(scene.files_of(here, "person")):
+        return False  # even --keep resets the index
+    return not _commits(here, *span, "--not", f"--exclude={head.branch}", *_local_refs(scene))
 
 
 def rewritten(scene: Scene, here: Checkout, effect: Rewrites) -> Iterator[Fact]:

@@ -155,3 +155,12 @@ def test_advice_names_the_other_checkout_and_the_users_command(box, agent):
     sh(box, refusal.partition("Ask the user to run: ")[2].splitlines()[0])
     assert "make test" in sh(box, "git config synapse.land.test")
     assert "run: synapse-git seen claude-1\n" in agent.dry_run("synapse-git seen claude-1").refusal
+
+
+def test_a_commit_moves_to_a_branch_of_its_own_unasked(box, agent):
+    move = "git branch thirty && git reset --keep HEAD~"
+    prompt_after(agent, "echo mine >>src/a.py")
+    expect(agent, "allow", move)
+    expect(agent, "ask", "git reset --keep HEAD~", move.replace("keep", "hard"))
+    sh(box, "echo typing >>src/a.py")
+    expect(agent, "ask", move)
