@@ -20,11 +20,13 @@ class FileEntries(NamedTuple):
     """What HEAD and the index have of a file: ``MODE ID``, or one of the constants above."""
 
     head: str
-    index: str
+    staged: str
 
 
 def read(root: str, paths: Collection[str], env: Mapping[str, str]) -> dict[str, TreeEntry]:
     """The entries of ``paths`` in the index that ``env`` names."""
+    if not paths:
+        return {}
     asked = ["-C", root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
     entries = {}
     for line in repo_paths.from_bytes(git.run(asked, env)).split("\0")[:-1]:
@@ -54,7 +56,7 @@ def of_changed_files(root: str, paths: Collection[str]) -> dict[str, FileEntries
 
 
 def restore(root: str, entries: Mapping[str, str]) -> None:
-    """Give each path an earlier `FileEntries.index`, which must not be `UNMERGED`. No file is written."""
+    """Give each path an earlier `FileEntries.staged`, which must not be `UNMERGED`. No file is written."""
     removed, intended, replaced = [], [], []
     for path, entry in entries.items():
         if entry in (ABSENT, INTENT_TO_ADD):

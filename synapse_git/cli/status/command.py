@@ -163,7 +163,7 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
         output.structure(msgspec.to_builtins(document))
     else:
         if here and not all_hosts and here.owned_elsewhere():
-            claims += of_colleagues(context, here)
+            claims += map(dict, of_colleagues(context, here))
         overview = Overview(
             items, claims, shown, worktree_rows.by_urgency(rows), hosts, machines, tree, namespace, reply.now
         )

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import closing
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work import earlier_work
-from synapse_git.repo import git, guard_settings, refs, uncommitted
+from synapse_git.repo import guard_settings, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.git_objects import GitObjects, TreeEntry
-from synapse_hub.checkouts import changed_paths
+from synapse_git.repo.git_objects import GitObjects
+from synapse_hub.checkouts import changed_paths, index_entries
 from synapse_hub.checkouts.changed_paths import Changed, Paths
 from synapse_hub.core.claim import comparable, tree_key
 from synapse_hub.guard.claims.checks import Action, ProposedChange
@@ -46,7 +46,7 @@ class EarlierWorkCheck:
         env = {"GIT_INDEX_FILE": f"{here.git_dir}/index"} | hook.git_env()
         staged = changed_paths.staged(env, git_operation.merged_heads(here.git_dir)).paths
         suspects = self._unclaimed(author.name, here, [path for path in staged if path in earlier.changes])
-        head, entries = refs.head(here.git_dir), dict(_index_entries(here, suspects, env))
+        head, entries = refs.head(here.git_dir), index_entries.read(here.root, suspects, env)
         with closing(GitObjects(here.common_dir)) as objects:
             swept = [
                 path
@@ -77,14 +77,6 @@ class EarlierWorkCheck:
                         key: path for key, path in rest.items() if not held.touch(*comparable(claim.worktree, [key]))
                     }
         return [*rest.values()]
-
-
-def _index_entries(here: Checkout, paths: Sequence[str], env: Mapping[str, str]) -> Iterator[tuple[str, TreeEntry]]:
-    asked = ["-C", here.root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
-    for line in repo_paths.from_bytes(git.run(asked, env) if paths else b"").split("\0")[:-1]:
-        fields, _, path = line.partition("\t")
-        mode, blob, _ = fields.split()
-        yield path, TreeEntry(int(mode, 8), blob)
 
 
 def _refusal(agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str], options: CommitOptions) -> str:

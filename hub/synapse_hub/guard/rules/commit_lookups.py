@@ -11,9 +11,8 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_tasks
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
-from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.work import moves
-from synapse_git.changes.work.checkout_work import Work, names_of
+from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
@@ -108,7 +107,7 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
             own.append(path)
     names_paths = index_name.startswith("next-index-")
     is_limited = names_paths or not set(own).issuperset(scene.files_of(here, "own", "sibling", "background"))
-    earlier = _earlier_sessions(scene, here, found) if own else ()
+    earlier = _earlier_sessions(scene, found) if own else ()
     return Commit(tuple(found), persons_index, bool(own), limits=tuple(own) if is_limited else (), earlier=earlier)
 
 
@@ -132,7 +131,7 @@ def _is_touched_up(scene: Scene, here: Checkout, path: str, env: Mapping[str, st
     return False
 
 
-def _earlier_sessions(scene: Scene, here: Checkout, staged: Sequence[StagedFile]) -> tuple[EarlierSession, ...]:
+def _earlier_sessions(scene: Scene, staged: Sequence[StagedFile]) -> tuple[EarlierSession, ...]:
     """The ended sessions whose files are swept into the commit."""
     swept, built_on = set[str](), set[str]()
     for file in staged:
@@ -141,9 +140,6 @@ def _earlier_sessions(scene: Scene, here: Checkout, staged: Sequence[StagedFile]
             built_on |= names
         elif not file.named:
             swept |= names
-    if swept - built_on:
-        for tie in commit_plan.missing(Work.of(scene.work.checkout(here).recorder), [scene.agent]):
-            built_on.update(names_of(tie.left_out))
     sessions = []
     for name in sorted(swept):
         task = agent_tasks.of(scene.sessions.env, name)

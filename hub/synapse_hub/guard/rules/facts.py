@@ -113,7 +113,7 @@ class StagedFile(NamedTuple):
 
 
 class EarlierSession(NamedTuple):
-    """``task``: '' if it is unknown. ``is_built_on``: the agent has written in its files, or uses its names."""
+    """``task``: '' if it is unknown. ``is_built_on``: the agent has written in its files."""
 
     name: str
     task: str

@@ -149,12 +149,12 @@ def _swept_files(
     paths = {*before, *map(repo_paths.from_bytes, known)}
     for path, after in index_entries.of_changed_files(here.root, paths).items():
         key, old = repo_paths.to_bytes(path), before.get(path, after)
-        if old.head != after.head or old.index == UNMERGED:
+        if old.head != after.head or old.staged == UNMERGED:
             continue
         if key in known and known[key].after == old:
             files[key] = _SweptFile(known[key].before, after)
         elif old != after:
-            files[key] = _SweptFile(old.index, after)
+            files[key] = _SweptFile(old.staged, after)
     return files
 
 

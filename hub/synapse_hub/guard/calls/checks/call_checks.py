@@ -73,8 +73,8 @@ class CallChecks:
         findings = self._edit_findings(scene, intent, event.arguments if synced_at else None)
         git_steps = []
         scene.steps = list(resolve.settled(intent.steps))
-        for here, named in staging_notes.named_files(scene).items():
-            self._sweeps.before_staging(run.agent, here, event.command, named)
+        for checkout, named in staging_notes.named_files(scene).items():
+            self._sweeps.before_staging(run.agent, checkout, event.command, named)
         for step in scene.steps:
             is_known = any(not isinstance(effect, Unknown) for effect in step.effects)
             if is_known and step.is_git and step.directory and (here := scene.checkout(step.directory)):
