@@ -56,3 +56,13 @@ def test_a_changed_lock_file_is_named_with_its_install_and_main_is_not_called_re
     project.sh("git reset -q --hard ORIG_HEAD", root)
     project.sh('yarn() { touch "node_modules/$(cat yarn.lock)"; }; ' + first["fix"].rpartition(": ")[2])
     assert project.outcome("docs")["status"] == "landed"
+
+
+def test_the_advice_takes_a_colleague_s_purged_commit_out_of_the_pushed_branch_too(project, remote):
+    remote.colleague("echo private >dump.sql")
+    project.sh("git pull -q")
+    project.sh("git push -qu origin cart", project.branch("cart"))
+    remote.sh("git update-ref refs/heads/main main~")
+    project.sh(remote.land("cart")["fix"].split("    ")[0].partition(": ")[2])
+    project.sh(remote.land("cart")["fix"].rpartition(": ")[2])
+    assert project.files("origin/cart") == {"cart.txt"}

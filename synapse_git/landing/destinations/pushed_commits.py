@@ -15,7 +15,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import combine, permission
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, mainlines, reflogs
+from synapse_git.repo import earlier_tips, git, mainlines, reflogs
 from synapse_git.repo.checkout import Checkout
 
 if TYPE_CHECKING:
@@ -54,11 +54,15 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
     if is_shared and any(move.message.startswith(continuation.AMENDS) for move in moves[1:]):
         moves = []  # an amend may have taken a colleague's change out, so only the content counts
     dropped = continuation.dropped_by_push(common_dir, branch, main, target, moves, replaced)
-    if is_shared:
-        commits = rewrites.listed(common_dir, *lacking)
-        if dropped:
+    if is_shared and dropped:
+        # A merge is no remedy for commits that the base has purged.
+        base_tips = earlier_tips.of_ref(common_dir, route.base.ref)[: earlier_tips.MAX_TIPS]
+        if by_others(here, env, "--ignore-missing", *lacking, *base_tips, with_merges=is_new_branch):
             revision = texts.shell_operand(target.short) if target.is_tracked else target.tip
-            raise _lacks_commits(target, commits, combine.on_branch(here, branch, f"git merge {revision}"))
+            merge = combine.on_branch(here, branch, f"git merge {revision}")
+            raise _lacks_commits(target, rewrites.listed(common_dir, *lacking), merge)
+    elif is_shared:
+        commits = rewrites.listed(common_dir, *lacking)
         detail = f"it has the changes of {_shown(target)}, but rewrites commits of somebody else: {_named(commits)}"
         raise NotLanded(Reason.REMOTE, detail, _replacing(here, branch, target, env))
     if dropped:
