@@ -63,7 +63,11 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
             raise _lacks_commits(target, rewrites.listed(common_dir, *lacking), merge)
     elif is_shared:
         commits = rewrites.listed(common_dir, *lacking)
-        detail = f"it has the changes of {_shown(target)}, but rewrites commits of somebody else: {_named(commits)}"
+        detail = f"it rewrites commits of somebody else in {_shown(target)}: {_named(commits)}"
+        compare = rewrites.Rewrites(common_dir, main.commit, replaced)
+        if compare.dropped(target.tip, branch.commit, by_copying=False):
+            diff = f"git diff {target.tip[:10]} {branch.commit[:10]}"
+            detail += f". Some pushed changes are altered or missing, so compare first: {diff}"
         raise NotLanded(Reason.REMOTE, detail, _replacing(here, branch, target, env))
     if dropped:
         detail = f"a push would remove {texts.count(len(dropped), 'commit')} from {_shown(target)}: {_named(dropped)}"

@@ -247,3 +247,10 @@ def test_an_agent_forces_dev_only_after_a_yes(project, remote):
     agent.run("synapse-git land --pr")
     agent.exit()
     assert remote.branches()["dev"] == project.at("dev") != pushed
+
+
+def test_a_change_that_a_rebase_took_out_of_a_colleague_s_commit_is_not_called_kept(project, remote, one):
+    remote.colleague("echo kept >kept.txt; echo lost >lost.txt", "one")
+    project.sh(f"git pull -q; {todo('s/^pick/edit/')} HEAD^", one)
+    project.sh("git rm -q lost.txt; git commit -q --amend --no-edit; git rebase --continue", one)
+    assert "-lost" in project.sh(remote.land("one")["detail"].partition("compare first: ")[2])
