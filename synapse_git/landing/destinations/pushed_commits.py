@@ -49,7 +49,8 @@ def check_replaceable(here: Checkout, branch: Branch, main: Branch, route: Route
         raise NotLanded(Reason.REMOTE, detail, fix)
     if not moves and continuation.reaches_back(common_dir, branch.ref, log, target):
         pull = f"git pull --rebase {texts.shell(_typed_remote(target))} {texts.shell(target.name)}"
-        raise _lacks_commits(target, rewrites.listed(common_dir, *lacking), combine.on_branch(here, branch, pull))
+        commits, left_out = rewrites.listed(common_dir, *lacking), _left_out_by_pull(here, branch, target)
+        raise _lacks_commits(target, commits, combine.on_branch(here, branch, pull), left_out)
     is_shared = by_others(here, env, *lacking, with_merges=is_new_branch)
     if is_shared and any(move.message.startswith(continuation.AMENDS) for move in moves[1:]):
         moves = []  # an amend may have taken a colleague's change out, so only the content counts
@@ -91,10 +92,26 @@ def check_may_force(caller: Caller, branch: Branch, target: Target, *, could_mer
     raise NotLanded(Reason.REMOTE, f"this landing needs the user's yes: {reason}", fix)
 
 
-def _lacks_commits(target: Target, commits: Sequence[BranchCommit], command: str) -> NotLanded:
+def _left_out_by_pull(here: Checkout, branch: Branch, target: Target) -> list[BranchCommit]:
+    """The branch's commits that were forced out of ``target``. ``git pull --rebase`` drops them silently."""
+    from synapse_git.landing.destinations import rewrites  # loads pygit2
+
+    if not target.is_tracked:
+        return []
+    fork = git.output(here.common_dir, "merge-base", "--fork-point", target.branch.ref, branch.commit, ok=(0, 1))
+    if not fork:
+        return []
+    return rewrites.listed(here.common_dir, "--cherry-pick", "--left-only", f"{fork}...{target.tip}")
+
+
+def _lacks_commits(
+    target: Target, commits: Sequence[BranchCommit], command: str, left_out: Sequence[BranchCommit] = ()
+) -> NotLanded:
     detail = f"{_shown(target)} has commits that it lacks, and a push would overwrite them"
     if commits:
         detail += f": {_named(commits)}"
+    if left_out:
+        detail += f". The pull will drop what a forced push has removed or rewritten there: {_named(left_out)}"
     return NotLanded(Reason.REMOTE, detail, f"Bring them in, then land again: {command}")
 
 

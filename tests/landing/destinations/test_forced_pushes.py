@@ -254,3 +254,8 @@ def test_a_change_that_a_rebase_took_out_of_a_colleague_s_commit_is_not_called_k
     project.sh(f"git pull -q; {todo('s/^pick/edit/')} HEAD^", one)
     project.sh("git rm -q lost.txt; git commit -q --amend --no-edit; git rebase --continue", one)
     assert "-lost" in project.sh(remote.land("one")["detail"].partition("compare first: ")[2])
+
+
+def test_a_commit_that_the_printed_pull_would_drop_is_named(project, remote, one):
+    remote.colleague("git reset -q --hard HEAD^; echo t >t.txt; git add .; git commit -qm t; git push -qf", "one")
+    assert remote.land("one")["detail"].partition("The pull will drop")[2].split('"')[1::2] == ["three"]
