@@ -102,10 +102,10 @@ def _way_without(
         (onto,) = inherited_commits.by_source([*wanted])  # the local main keeps those
         wanted = set()
     if not wanted and set(cut_off).issuperset(unwanted):
-        advice = "To leave that out"
+        advice = f"To leave that out{combine.merge_warning(here, branch, main, unwanted[-1].id)}"
         command = f"git rebase --onto {texts.shell(onto)} {unwanted[-1].id[:12]}"
     else:  # no single cut separates them from the branch's own
-        advice = "To leave that out, drop it in"
+        advice = f"To leave that out{combine.merge_warning(here, branch, main, main.commit)}, drop it in"
         command = f"git rebase -i {texts.shell_operand(main.name)}"
     if branch.root:
         return f"{advice}: {combine.in_its_worktree(here, branch, command)}"

@@ -66,3 +66,9 @@ def test_the_advice_takes_a_colleague_s_purged_commit_out_of_the_pushed_branch_t
     project.sh(remote.land("cart")["fix"].split("    ")[0].partition(": ")[2])
     project.sh(remote.land("cart")["fix"].rpartition(": ")[2])
     assert project.files("origin/cart") == {"cart.txt"}
+
+
+def test_the_printed_rebase_names_a_merge_whose_edits_it_would_drop(purged, remote):
+    purged.commit("echo later >later.txt")
+    purged.sh("git push -q; cd ../cart; git merge -q --no-commit main; echo fix >>cart.txt; git commit -qam merge")
+    assert f"edits made in the merge {purged.at('cart')[:10]}" in remote.land("cart")["fix"]

@@ -190,6 +190,15 @@ def on_branch(here: Checkout, branch: Branch, command: str) -> str:
     return f"git switch {texts.shell(branch.name)} && {command}"
 
 
+def merge_warning(here: Checkout, branch: Branch, main: Branch, cut: str) -> str:
+    """A parenthesis for advice to rebase the commits after ``cut``; '' if none is a merge. Raises: CheckoutError."""
+    merges = git.output(here.common_dir, "rev-list", "--merges", branch.commit, "--not", main.commit, cut, "--")
+    if not merges:
+        return ""
+    names = texts.few([commit[:10] for commit in merges.split()])
+    return f" (this also drops any edits made in the merge {names})"
+
+
 def _conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
     is_partly_merged = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).is_rewritten
     if method is Method.REBASE or (is_partly_merged and method is not Method.MERGE_MAIN):

@@ -19,7 +19,8 @@ def check(here: Checkout, branch: Branch, main: Branch) -> None:
     # Git's merge base is older than the squash, so a merge sees the reverted hunks as the branch's own.
     merge = combine.on_branch(here, branch, f"git merge --no-edit {texts.shell_operand(main.name)}")
     rebase = combine.on_branch(here, branch, f"git rebase --onto {texts.shell(main.name)} {part.last[:10]}")
-    fix = f"Choose, then land again. To bring those changes back: {merge}    To leave them out: {rebase}"
+    warning = combine.merge_warning(here, branch, main, part.last)
+    fix = f"Choose, then land again. To bring those changes back: {merge}    To leave them out{warning}: {rebase}"
     raise NotLanded(Reason.CONFLICT, describe(part, main.name), fix, paths=[*dict(part.taken_back)])
 
 
