@@ -40,3 +40,11 @@ def test_a_renamed_default_branch_is_followed(project, remote):
     assert "removed one" in project.sh("synapse-git tidy --branches")
     project.branch("two")
     assert remote.land("two")["into"] == "origin/stem"
+
+
+def test_the_last_ref_to_the_commits_of_a_deleted_default_branch_stays(project, remote):
+    project.commit("git switch -q --detach; echo unreleased >d.txt")
+    project.sh("git push -q origin HEAD:refs/heads/develop; git remote set-head origin develop; git switch -q main")
+    remote.sh("git branch -qD develop")
+    assert "origin/develop is gone" in project.sh("synapse-git tidy 2>&1")
+    assert "d.txt" in project.files("origin/develop")
