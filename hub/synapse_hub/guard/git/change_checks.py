@@ -96,7 +96,8 @@ class ChangeChecks:
         if scene:
             commit_lookups.note_rebase_step(scene, here, changed.paths)
             kinds = {owner.kind for file in work.files for owner in file.owners}
-            has_persons_work = bool(doubtful) or not kinds.isdisjoint({"person", "inherited"})
+            has_swept_left_overs = "inherited" in kinds and not author.picks_writers
+            has_persons_work = bool(doubtful) or "person" in kinds or has_swept_left_overs
             scene.authorship.expect_commit(here, has_persons_work=has_persons_work)
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
         if named and not author.picks_writers:
