@@ -267,7 +267,9 @@ def _report(context: Context, work: Work, names: Sequence[str], plan: commit_pla
         whose = _called(context, NOBODY.union(*touched_up.values()))
         more.append(f"Lines in {output.listed([*touched_up])} were committed with renames or formatting by {whose}.")
     if corrected:
-        more.append(f"The commit includes the user's corrections of your lines in {output.listed(corrected)}.")
+        more.append(
+            f"The commit includes the user's corrections and additions within this work: {output.listed(corrected)}."
+        )
     if unchecked_paths:
         more.append(f"note: {unchecked.note(unchecked_paths)}")
     if any(part.partial for part in planned):

@@ -51,7 +51,7 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
             ]
     report += _unchecked_note(answer.get("unchecked", ()))
     if not is_dry and any(file.get("committed") for file in done):
-        report.append("No commit was changed. To keep the undo, commit these files.")
+        report.append("No commit was changed. The undo is an uncommitted change of these files.")
     if is_dry:
         report.append("This was a dry run. Nothing was changed.")
     elif kept := [repo_paths.from_wire(file["path"]) for file in done if file["kept"]]:
@@ -95,14 +95,11 @@ def _unchecked_note(paths: Sequence[repo_paths.WirePath]) -> list[str]:
 def _undone(context: Context, writer: str, done: Sequence[Row], heading: str) -> list[str]:
     sure = [file for file in done if not file.get("guessed")]
     guessed = [file for file in done if file.get("guessed")]
-    report = []
-    for files, title in (
-        (sure, ":"),
-        (guessed, ", in the files that changed while its commands ran:"),
-    ):
-        if files:
-            report.append(heading + title)
-            report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in files])
+    report = [f"{heading}:"] if done else []
+    report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in sure])
+    if guessed:
+        report.append("These count as the agent's, since they changed while its commands ran:")
+        report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in guessed])
     return report
 
 

@@ -55,7 +55,7 @@ class ChangedFiles:
                 bookmark.changed_files |= {path}
         known = bookmark.changed_files.intersection(by_path)
         self._sessions.notices.cover(self._agent, "change", recorder.store, recorder.tree.root, known)
-        advice = " You work there too: read it again before you edit it." if is_first else ""
+        advice = " You work there too: read it again before your next edit." if is_first else ""
         if has_persons_change:
             advice += " Keep the user's changes."
         return [f"synapse-git: {'; '.join(clauses)}.{advice}"] if clauses else []
