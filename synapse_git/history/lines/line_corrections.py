@@ -30,14 +30,14 @@ class Corrections(NamedTuple):
 
 def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], around: Writers) -> Corrections:
     """``leaving``, ``arriving``: the hunk's lines by their indexes. ``around``: from `enclosing_agents`."""
-    if around:
+    if around and arriving:
         return Corrections(dict.fromkeys(leaving, around), dict.fromkeys(arriving, around))
     removed = {index: _agents_of(line) for index, line in leaving.items()}
     replaced = [_agents_of(line) for line in leaving.values() if is_significant(line.text)]
     if not any(replaced):
         return Corrections(removed, {})
     if all(line_order.overlap(agents, replaced[0]) for agents in replaced):
-        return Corrections(removed, dict.fromkeys(arriving, replaced[0]))
+        return Corrections(removed, dict.fromkeys(_replacement(leaving, arriving), replaced[0]))
     # The hunk also changes other lines, so only the edits of the agent's own count.
     old_indexes, new_indexes = list(leaving), list(arriving)
     old_texts = [line.text for line in leaving.values()]
@@ -46,6 +46,21 @@ def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], arou
         old, new = old_indexes[at_old], new_indexes[at_new]
         found.removed[old] = found.added[new] = removed[old]
     return found
+
+
+def _replacement(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes]) -> list[int]:
+    """The indexes of the new lines that stand for ``leaving``. A new blank line sets the person's own work apart."""
+    indexes, new_texts = list(arriving), list(arriving.values())
+    old_texts = [line.text for line in leaving.values()]
+    blanks = [at for at, text in enumerate(new_texts) if not text.strip()]
+    if not blanks or not all(map(bytes.strip, old_texts)):
+        return indexes
+    edits = [at_new for _, at_new in edited_pairs(old_texts, new_texts)]
+    if not edits:
+        return []
+    start = max((at + 1 for at in blanks if at < edits[0]), default=0)
+    end = min((at for at in blanks if at > edits[-1]), default=len(indexes))
+    return indexes[start:end]
 
 
 def enclosing_agents(above: Iterable[Correctable], below: Iterable[Correctable]) -> Writers:

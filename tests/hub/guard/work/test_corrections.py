@@ -98,6 +98,13 @@ def test_a_line_that_the_agent_surrounds_later_is_no_correction(box, agent):
     assert committed(box) == "import re\nimport sys\n" + BASE + FUNCTION
 
 
+@pytest.mark.parametrize("function", [CORRECTED["reworded"], FUNCTION.removesuffix("    return text[:20]\n")])
+def test_a_new_function_below_a_correction_stays_out(box, agent, function):
+    save(box, NOTE + BASE + function + "\ndef unfinished():\n    pass\n")
+    agent.run("synapse-git commit -m cut")
+    assert committed(box) == BASE + function
+
+
 def test_a_correction_survives_further_typing_and_a_stash(box, agent):
     save(box, NOTE + BASE + FUNCTION.replace("return text[:20]", "w"))
     save(box, NOTE + BASE + CORRECTED["replaced"])
