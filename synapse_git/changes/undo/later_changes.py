@@ -48,7 +48,10 @@ class LaterChanges:
         if now.mode or any(stored.entry.undone for stored in latest):
             return now
         # The rename may be uncommitted, or squashed into the commit that added the file.
-        created = [new for old, new in self._changed if not old.mode and new.path not in known]
+        created = []
+        for old, new in self._changed:
+            if not (old.mode or new.path in known or self._was_uncommitted_file(new.path)):
+                created.append(new)
         return self.most_similar(version, created) or now
 
     def most_similar(self, version: Version, candidates: Iterable[Version]) -> Version | None:
@@ -108,6 +111,13 @@ class LaterChanges:
         order = ("--reverse", "--topo-order", "--no-show-signature", "--format=")
         fields = self._fields("log", *order, "-M", "--diff-filter=R", "--name-status", f"{self._base}..{self._head}")
         return list(zip(fields[1::3], fields[2::3], strict=True))
+
+    def _was_uncommitted_file(self, path: str) -> bool:
+        """Was a file at ``path`` at that time, which no commit had yet?"""
+        for stored in self._work.store.entries_of(self._work.worktree, path):
+            if stored.entry.at <= self._since:
+                return bool(stored.entry.after.mode) and not stored.entry.at_head
+        return False
 
     def _fields(self, *words: str) -> list[str]:
         if self._base == self._head:

@@ -141,3 +141,14 @@ def test_a_line_that_the_turn_changed_again_after_its_commit_goes_as_your_change
     undo(repo)
     assert "-f(1,2)" in repo.synapse("diff", "you")
     assert "f(1" not in repo.synapse("diff", "ana")
+
+
+def test_your_earlier_draft_is_not_taken_for_the_turns_deleted_copy(box):
+    repo = Recorded(box, {"other": "other\n"})
+    repo.run("you", "seq 100 110 >draft")
+    repo.begin_turn("ana")
+    repo.run("ana", "cp draft new")
+    repo.run("ana", "git add new; git commit -qm turn")
+    repo.run("you", "git revert --no-edit HEAD; git add draft; git commit -qm draft")
+    assert undo(repo)[:2] == ([], [])
+    assert repo.status() == []
