@@ -133,12 +133,16 @@ def _propose_turns(
 ) -> tuple[Proposal, dict[str, Trail]]:
     proposal = by_turn.propose(work, turns, request, inherited=inherited)
     written = undo_trails.of_turns(work, turns)
-    if not (request.committed or proposal.steps or proposal.obstacles or proposal.left):
-        # The recorded changes do not show every commit, such as one that has renamed the file.
+    leaves_uncommitted = any(place.why != "committed" for place in proposal.left)
+    if not (request.committed or proposal.steps or proposal.obstacles or leaves_uncommitted):
         wider = by_turn.propose(work, turns, request._replace(committed=True), inherited=inherited)
-        proposal.left += [
-            Left(path, "committed") for path in wider.steps if _is_new_in_head(work, path, written.get(path))
-        ]
+        if not (wider.steps or wider.obstacles or wider.left or wider.cuts):
+            proposal.left.clear()  # a commit has the changes, but the files no longer do
+        elif not proposal.left:
+            # The recorded changes do not show every commit, such as one that has renamed the file.
+            for path in wider.steps:
+                if _is_new_in_head(work, path, written.get(path)):
+                    proposal.left.append(Left(path, "committed"))
     trails = undo_trails.asked_for(written, request.pathspecs, proposal)
     if not request.force:
         plan_checks.refuse_deleting_earlier_files(trails, proposal)

@@ -152,3 +152,9 @@ def test_your_earlier_draft_is_not_taken_for_the_turns_deleted_copy(box):
     repo.run("you", "git revert --no-edit HEAD; git add draft; git commit -qm draft")
     assert undo(repo)[:2] == ([], [])
     assert repo.status() == []
+
+
+def test_a_plain_undo_leaves_nothing_once_the_committed_turn_is_undone(box):
+    repo = committed_turn(box, put("line 3", "BAD"))
+    undo(repo)
+    assert repo.undo("ana", last=True)[:2] == ([], [])
