@@ -23,6 +23,8 @@ from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
 
+_HIDDEN = "it is marked skip-worktree or assume-unchanged. Remove the mark, or widen the sparse checkout"
+
 _Patch = tuple[Blob, Blob]
 """A file before and after a change."""
 
@@ -50,6 +52,9 @@ class CommittedUndo:
 
     def _propose_file(self, file: CommittedFile, *, is_filtered: bool) -> UndoneFile | None:
         path = file.now.path
+        if any(self._work.is_hidden(version.path) for version in file.versions):
+            self._proposal.obstacles.append(Left(path, "failed", detail=_HIDDEN))
+            return None
         blobs = [*filter(None, map(self._versions.load, file.versions))]
         if len(blobs) < len(file.versions):
             detail = "it is a submodule, or the history lacks one of its versions. Use git revert"

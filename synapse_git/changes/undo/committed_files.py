@@ -44,7 +44,7 @@ def _entries(work: Work, chosen: ChosenTurns) -> list[Stored]:
             places.add(worktree.id)
     found = []
     for stored in work.store.entries_naming(chosen.agent, chosen.start, chosen.end):
-        is_shown = not (stored.entry.ignored or stored.entry.after.is_mount_point or work.is_hidden(stored.path))
+        is_shown = not (stored.entry.ignored or stored.entry.after.is_mount_point)
         if stored.worktree in places and is_shown:
             found.append(stored)
     return found

@@ -158,3 +158,11 @@ def test_a_plain_undo_leaves_nothing_once_the_committed_turn_is_undone(box):
     repo = committed_turn(box, put("line 3", "BAD"))
     undo(repo)
     assert repo.undo("ana", last=True)[:2] == ([], [])
+
+
+def test_nothing_goes_if_one_file_is_hidden_from_git_by_now(box):
+    repo = committed_turn(box, f"{put('line 3', 'BAD')}; echo more >>other")
+    repo.run("you", "git update-index --skip-worktree f")
+    assert undo(repo).refused
+    assert repo.status() == []
+    assert undo(repo, "other").done
