@@ -192,13 +192,17 @@ def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
         # Whoever granted the claim tells holders elsewhere.
         if any(one.key in state.claims for one in held):
             which, where = _which(state, event, held), _where(state, event, owner)
-            is_on_a_member = event.worktree not in state.worktrees and not peer_of(state.principal_of(owner))
+            is_on_a_member = event.worktree not in state.worktrees
             look = "Review it: git diff. Get your own work back: synapse-git recover"
             if all(one.task_id.startswith(AUTOMATIC) for one in held):
                 # Its agent has hooks, so a loss gets a report of its own. This may be the person's touch-up.
                 look = "Read it again before you continue"
-            if _is_elsewhere(state, event, owner) or is_on_a_member:
-                where, look = " on another machine", "Your copy is unchanged"
+            if _is_elsewhere(state, event, owner):
+                look = "Your copy is unchanged"
+            elif is_on_a_member and peer_of(state.principal_of(owner)):  # the event does not say which member
+                look = "It may be a colleague's copy. To see if yours has changed: git diff"
+            elif is_on_a_member:
+                look = "That was on another machine, and your copy is unchanged"
             if event.agent:
                 yield owner, about, f"{_called(state, event.agent, owner, namespace)} changed {which}{where}. {look}"
             else:
