@@ -55,6 +55,8 @@ class CommittedUndo:
         if any(self._work.is_hidden(version.path) for version in file.versions):
             self._proposal.obstacles.append(Left(path, "failed", detail=_HIDDEN))
             return None
+        if self._was_just_undone(file):
+            return None
         blobs = [*filter(None, map(self._versions.load, file.versions))]
         if len(blobs) < len(file.versions):
             detail = "it is a submodule, or the history lacks one of its versions. Use git revert"
@@ -83,6 +85,14 @@ class CommittedUndo:
             self._proposal.cuts[path] = cut
             target = reverted or Blob(_earlier_mode(first, blobs[-1], now), cut.content)
         return UndoneFile(paths.whole, paths.result, target, lines, None, None)
+
+    def _was_just_undone(self, file: CommittedFile) -> bool:
+        """Is the file as this very undo has left it? A second one could take somebody's equal lines."""
+        for stored in self._work.store.latest_entries_of(self._work.worktree, file.now.path, 1):
+            took_uncommitted_lines = any(owner.may_be(self._chosen.agent) for owner in stored.entry.owners)
+            if self._chosen.undone_by(stored) >= self._chosen.writers and not took_uncommitted_lines:
+                return self._versions.is_same(self._versions.change(stored).after, file.now)
+        return False
 
     def _reverted(self, patches: Sequence[_Patch], now: Blob, *, is_text: bool) -> Blob | None:
         """What Git's three-way merge makes of the undo. None for a conflict."""

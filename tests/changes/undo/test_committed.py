@@ -166,3 +166,11 @@ def test_nothing_goes_if_one_file_is_hidden_from_git_by_now(box):
     assert undo(repo).refused
     assert repo.status() == []
     assert undo(repo, "other").done
+
+
+def test_a_second_undo_leaves_the_users_equal_line(box):
+    repo = committed_turn(box, "echo again >>f")
+    repo.run("you", "echo again >>f")
+    for _ in range(2):
+        undo(repo, force=True)
+        assert repo.read("f") == numbered() + "again\n"
