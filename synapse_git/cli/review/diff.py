@@ -40,7 +40,7 @@ def diff(
 ) -> None:
     """Show uncommitted changes, grouped by writer.
 
-    WRITER is an agent's name, or `you` for your own edits. An agent's changes are found in any worktree. The output
+    WRITER is an agent's name, or `you` for edits by hand. An agent's changes are found in any worktree. The output
     is a patch against HEAD that `git apply` takes. It includes new files, and no ignored ones.
 
     \b

@@ -100,7 +100,10 @@ def list_lost(context: Context) -> None:
     elif caveats:
         lines = ["No loss is on record.", *caveats, hint]
     else:
-        lines = [f"Nothing was lost here since {moment(recorded[0].start)}, when recording began.", hint]
+        lines = [
+            f"Nothing was lost here since {moment(recorded[0].start)}, when recording began, or all is back.",
+            hint,
+        ]
     document = {
         **{section.key: section.documents for section in sections},
         "recorded_since": recorded[0].start if recorded else None,

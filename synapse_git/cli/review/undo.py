@@ -50,7 +50,7 @@ _EXPECTED = ("shared", "doubtful", "committed", "unconfirmed")
 def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options: Any) -> int:
     """Take back one writer's changes, and keep the rest.
 
-    WRITER is an agent's name, or `you` for your own edits. An agent's changes are found in any worktree, and are
+    WRITER is an agent's name, or `you` for edits by hand. An agent's changes are found in any worktree, and are
     removed from both the files and the index. If somebody has built on any of them, nothing is undone: the places
     are listed, and the exit status is 1. The agent is told. `recover` reverses an undo. An agent may undo only its
     own changes, and those of an earlier session. For a turn, WRITER may be left out where only one agent has turns.
