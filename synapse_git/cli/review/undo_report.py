@@ -98,7 +98,7 @@ def _undone(context: Context, writer: str, done: Sequence[Row], heading: str) ->
     report = [f"{heading}:"] if done else []
     report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in sure])
     if guessed:
-        report.append("These count as the agent's, since they changed while its commands ran:")
+        report.append("These changed while its commands ran, so anything saved by hand at that moment goes too:")
         report += _limited([f"  {_path(file)}: {_result(context, writer, file)}" for file in guessed])
     return report
 
