@@ -276,12 +276,15 @@ def _fail(error: SynapseError, context: Context) -> int:
 def _explain(bug: Exception, context: Context) -> int:
     """One line for the person, everything else into a log. Where the answer cannot be written it is no bug."""
     status, text = EXIT_BUG, f"unexpected {type(bug).__name__}: {bug}"
+    failure: OSError | None = bug if isinstance(bug, output.NotWritten) else None
     try:
         output.flush()
     except OSError as error:
+        failure = error
+    if failure:
         output.discard()
         status = EXIT_OUTPUT
-        text = f"the output cannot be written: {error.strerror}. The command may have succeeded: synapse-git status"
+        text = f"the output cannot be written: {failure.strerror}. The command may have succeeded: synapse-git status"
     if status == EXIT_BUG:
         text += f". Details: {hub_process.log_bug(bug, 'cli.log', context.env)}"
         if context.json:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from typing import Any, TextIO
 
 from synapse_git.base import repo_paths, texts
@@ -20,9 +20,24 @@ Claim = Mapping[str, Any]
 _NAMED = 5
 
 
+class NotWritten(OSError):
+    """Standard output did not take a text. One larger than the buffer leaves nothing for `flush` to fail on."""
+
+
+@contextmanager
+def _writing() -> Iterator[None]:
+    try:
+        yield
+    except BrokenPipeError:
+        raise
+    except OSError as error:
+        raise NotWritten(*error.args) from error
+
+
 def result(text: str) -> None:
     """Lines of the answer. Raises: OSError, where it cannot be written."""
-    sys.stdout.write(text + "\n")
+    with _writing():
+        sys.stdout.write(text + "\n")
 
 
 def structure(value: object) -> None:
@@ -40,7 +55,8 @@ def message(text: str) -> None:
 
 def flush() -> None:
     """Show what was printed until now. Raises: OSError."""
-    sys.stdout.flush()
+    with _writing():
+        sys.stdout.flush()
 
 
 def discard() -> None:
