@@ -192,7 +192,7 @@ def _foreign(state: State, event: ForeignEditSeen) -> Iterator[Word]:
         # Whoever granted the claim tells holders elsewhere.
         if any(one.key in state.claims for one in held):
             which, where = _which(state, event, held), _where(state, event, owner)
-            is_on_a_member = event.worktree not in state.worktrees
+            is_on_a_member = bool(namespace) and event.worktree not in state.worktrees
             look = "Review it: git diff. Get your own work back: synapse-git recover"
             if all(one.task_id.startswith(AUTOMATIC) for one in held):
                 # Its agent has hooks, so a loss gets a report of its own. This may be the person's touch-up.
