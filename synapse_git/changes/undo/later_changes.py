@@ -38,9 +38,9 @@ class LaterChanges:
         if not version.mode or self.most_similar(version, [now]):
             return now
         path = version.path
-        for old, new in self._committed_renames:
-            if old == path:
-                path = new
+        for old_path, new_path in self._committed_renames:
+            if old_path == path:
+                path = new_path
         renamed = present_version(self._work, path)
         if renamed.mode and (not now.mode or self.most_similar(version, [renamed])):
             return renamed
