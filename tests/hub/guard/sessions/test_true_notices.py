@@ -89,7 +89,7 @@ class Day:
         if "into the stash" in notice:
             stashed = self.git("log", "-g", "-p", "-m", "--first-parent", "stash")
             return paths and all(any(line in stashed for line in self.missing(path)) for path in paths)
-        if "rejected" in notice or "taken away" in notice:
+        if re.search("rejected|removed or replaced|is gone", notice):
             return paths and all(map(self.missing, paths))
         if "has committed" in notice:
             return paths and all(self.is_committed(path) for path in paths)
@@ -158,7 +158,8 @@ def test_the_same_while_the_agent_works_is_a_loss(box, repo, claude):
     agent.append("src/a.py")
     box.done("git", "restore", "src/a.py")
     recorded(box)
-    assert "synapse-git recover" in agent.run("true").text
+    assert "ask the user" in agent.run("true").text
+    assert "synapse-git recover" in box.synapse("status").text
 
 
 @pytest.mark.parametrize("has_heard", [False, True])
