@@ -145,7 +145,7 @@ def git_versions(session: nox.Session) -> None:
         if suite:
             # Not in nox's cache, which is in this checkout: the hub runs no program from one.
             place = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "synapse-git-tests/git" / suite
-            found = session.run("python", "-m", "tests.gits", suite, str(place), silent=True)
+            found = session.run("python", "-m", "tests.support.gits", suite, str(place), silent=True)
             path = f"{str(found).splitlines()[-1]}{os.pathsep}{path}"
         session.run("python", "-m", "pytest", "-n", "2", *guard, env={"PATH": f"{session.bin}{os.pathsep}{path}"})
 

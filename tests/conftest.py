@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import kinds, on_a_member, postgres
-from tests.box import Box
 from tests.faults.scale import LONG
-from tests.preloaded_hub import forked_hubs, reap
 from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support import kinds, on_a_member, postgres
+from tests.support.box import Box
+from tests.support.preloaded_hub import forked_hubs, reap
 
 # How long an example takes says more about the other tests that run meanwhile. Only the long form draws new cases.
 settings.register_profile("patient", deadline=None, derandomize=not LONG, suppress_health_check=[HealthCheck.too_slow])

@@ -49,12 +49,12 @@ from synapse_hub.team.joining import (
 )
 from synapse_hub.team.outline_board import Report
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
-from tests import cli_reference, kinds, systemd
-from tests.box import Box
 from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import Host, free_port, join, origin
-from tests.releases import RELEASES
-from tests.waiting import until
+from tests.support import cli_reference, kinds, systemd
+from tests.support.box import Box
+from tests.support.releases import RELEASES
+from tests.support.waiting import until
 
 ROOT = Path(__file__).resolve().parent.parent
 REFERENCE = ROOT / "docs/reference"
@@ -324,7 +324,7 @@ def test_the_promises_name_the_releases_that_upgrades_are_tested_from():
 
 
 def test_cli_reference_is_what_the_declarations_say() -> None:
-    """Every verb, option and example, as the parsers have them. Mended by ``python -m tests.cli_reference``."""
+    """Every verb, option and example, as the parsers have them. Mended by ``python -m tests.support.cli_reference``."""
     assert cli_reference.PAGE.read_text() == cli_reference.render()
 
 

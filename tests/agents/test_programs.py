@@ -11,7 +11,7 @@ import synapse_git
 import synapse_hooks
 import synapse_hub
 from synapse_git.agents.programs import PROGRAMS
-from tests import checkout
+from tests.support import checkout
 
 PACKAGES = [Path(package.__file__).parent for package in (synapse_git, synapse_hooks, synapse_hub)]
 

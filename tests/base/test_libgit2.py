@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from tests.box import PROGRAMS
+from tests.support.box import PROGRAMS
 
 _NOWHERE = {"SSL_CERT_FILE": "/nowhere/file", "SSL_CERT_DIR": "/nowhere"}
 _PRINT_VARIABLES = """

@@ -10,7 +10,7 @@ import pytest
 
 from synapse_git.base import processes
 from synapse_hub.watch import other_processes
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -39,7 +39,7 @@ def test_the_start_is_the_same_in_another_zone_and_after_a_clock_step(without_pr
     ask = f"""
 import psutil
 from synapse_git.base import processes
-from tests.waiting import until
+from tests.support.waiting import until
 booted = psutil.boot_time()
 psutil._psplatform.boot_time = lambda: booted + 3600
 processes._has_proc = lambda: False

@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from tests.bench.measure import Row, report
-from tests.box import Box
+from tests.support.box import Box
 
 MEASURES = (
     "commit",

@@ -7,7 +7,7 @@ import sys
 
 from synapse_hooks.agents import hook_commands
 from tests.bench.measure import Row, medians, process
-from tests.box import Box
+from tests.support.box import Box
 
 ROUNDS = 40
 GOAL = 0.8

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from tests.bench.large import _append, _command, _generated, _processor_s, _start, _text_files
 from tests.bench.measure import Action, Row, process
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 ROUNDS = 21
 FILES = 60_000

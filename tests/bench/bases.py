@@ -12,7 +12,7 @@ from collections import Counter
 from pathlib import Path
 
 from synapse_git.repo import bases
-from tests.box import Box
+from tests.support.box import Box
 
 
 def measure(box, repository):

@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 
 from tests.bench.measure import Row, medians, process, report
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 ROUNDS = 5
 WORKTREES = 5

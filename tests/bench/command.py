@@ -6,7 +6,7 @@ import itertools
 import sys
 
 from tests.bench.measure import Row, medians, process
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 ROUNDS = 40
 LIBRARIES = "import gc, os; gc.disable(); import click, json, socket, subprocess; os._exit(0)"

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from tests.bench.measure import Action, Row, medians, process, turns
-from tests.box import Box
+from tests.support.box import Box
 
 ROUNDS = {1: 20, 1_000: 20, 20_000: 8}
 GOALS = {1: 0.8, 1_000: 1.0, 20_000: 1.0}

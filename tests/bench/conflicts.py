@@ -19,7 +19,7 @@ from synapse_git.merging.trials import search, sides
 from synapse_git.merging.trials.sides import Side
 from synapse_git.repo import checkout
 from tests.bench.measure import Row, medians, process
-from tests.box import Box
+from tests.support.box import Box
 
 WORKTREES = 10
 FILES = 1000

@@ -14,7 +14,7 @@ from synapse_hub.core.refusals import Refusal
 from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Answered, Hub
 from tests.bench.measure import Row, medians
-from tests.box import Box
+from tests.support.box import Box
 
 CROWDS = (10, 10_000, 100_000)
 ROUNDS = 200

@@ -12,10 +12,10 @@ from pathlib import Path
 from synapse_git.client.hub_client import Line
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile
-from tests import postgres
 from tests.bench.measure import Row, medians
-from tests.box import Box
 from tests.faults.served import Served, ask
+from tests.support import postgres
+from tests.support.box import Box
 
 ROUNDS = 300
 GOAL = 2.5

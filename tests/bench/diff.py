@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.bench.large import _append, _command, _generated, _start, _text_files
 from tests.bench.measure import Row, medians, process
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 ROUNDS = 15
 CHANGED = 50

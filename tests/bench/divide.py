@@ -7,9 +7,9 @@ import statistics
 import time
 
 from tests.bench.measure import Row
-from tests.box import Box
 from tests.changes.recorded import Recorded
-from tests.releases import Installation
+from tests.support.box import Box
+from tests.support.releases import Installation
 
 ROUNDS = 5
 FILES = 50

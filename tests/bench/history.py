@@ -10,11 +10,11 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from tests.bench.measure import Row, hub_processor_s
-from tests.box import PROGRAMS, Box
 from tests.history.grown import grow
 from tests.history.in_process import store_of
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import PROGRAMS, Box
 
 ENTRIES = 100_000
 GOAL = 1.2

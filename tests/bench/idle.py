@@ -7,9 +7,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from tests.bench.measure import Row, hub_processor_s
-from tests.box import Box
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import Box
 
 REPOSITORIES = 50
 GOAL_PERCENT = 1.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 
 from tests.bench.measure import Row, medians, process
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 ROUNDS = 15
 FILES = 2000

@@ -18,9 +18,9 @@ import psutil
 
 from synapse_hooks.agents import hook_commands
 from tests.bench.measure import Row, Stopwatch, hub_processor_s, medians, process, report
-from tests.box import Box, Result
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import Route
+from tests.support.box import Box, Result
 
 ROUNDS = 21
 FORMATTED = 8

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from tests.bench.measure import Row
-from tests.box import Box
+from tests.support.box import Box
 
 CLIENTS = 16
 TASKS = 6

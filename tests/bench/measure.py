@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import psutil
 
-from tests.box import Box
+from tests.support.box import Box
 
 Action = Callable[[], object]
 Clock = Callable[[], float]

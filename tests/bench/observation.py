@@ -13,8 +13,8 @@ from synapse_hub.core.refusals import Refusal
 from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Answered, Hub
 from tests.bench.measure import Row
-from tests.box import Box
 from tests.hub.team.hosts import NAMESPACE, Host, pair
+from tests.support.box import Box
 
 CLAIMS = 100_000
 LIMIT_S = 10.0

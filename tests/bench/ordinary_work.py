@@ -19,9 +19,9 @@ from pathlib import Path
 from synapse_git.history.lines.writers import names
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
-from tests.box import Box
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.support.box import Box
 
 AGENTS = 3
 MAX_FILES = 10

@@ -21,7 +21,7 @@ from tests.hub.team.hosts import NAMESPACE, Host, heard, pair
 from tests.hub.team.posing import client_of
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.waiting import until
 
 MEMBERS, WORKTREES, BRANCHES = 50, 5, 500
 # Each branch and outline changes five of these, so one in twenty meets the edited file, in other lines.

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from tests.bench.alone import PACKAGES
 from tests.bench.measure import Row, medians, process
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 ROUNDS = 7
 PREPARE = [PROGRAMS / "synapse-git", "prepare"]

@@ -19,7 +19,7 @@ from synapse_git.merging.outlines import outline, outlining
 from synapse_git.merging.outlines.sides import Source
 from synapse_git.merging.outlines.survey import Survey
 from synapse_git.repo import checkout
-from tests.box import Box
+from tests.support.box import Box
 
 MAX_MERGES = int(os.environ.get("MERGES", "600"))
 

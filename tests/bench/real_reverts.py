@@ -16,9 +16,9 @@ from collections import Counter
 from pathlib import Path
 
 from tests.bench.measure import Row, report
-from tests.box import PROGRAMS, Box
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import PROGRAMS, Box
 
 COMMITS = int(os.environ.get("COMMITS", "200"))
 RECENT_TURNS = 10

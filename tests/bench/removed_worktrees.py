@@ -7,9 +7,9 @@ import time
 from functools import partial
 
 from tests.bench.measure import Row, hub_processor_s, medians, process
-from tests.box import PROGRAMS, Box
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import PROGRAMS, Box
 
 WORKTREES = 1000
 GOAL = 1.1

@@ -14,7 +14,7 @@ from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Answered, Hub
 from tests.bench.measure import Row
-from tests.box import Box
+from tests.support.box import Box
 
 LIVE = 100_000
 EVENTS = 1_000_000

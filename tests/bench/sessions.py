@@ -14,7 +14,7 @@ from websockets.asyncio.client import unix_connect
 
 from synapse_git.client.hub_client import Line
 from tests.bench.measure import Row
-from tests.box import Box
+from tests.support.box import Box
 
 AGENTS = 500
 CLAIMS = 1000

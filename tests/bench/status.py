@@ -8,8 +8,8 @@ from functools import partial
 
 from tests.bench.large import WORKTREES, _children_s, _edit, _generated, _processor_s, _start, _text_files
 from tests.bench.measure import Action, Row, medians, process
-from tests.box import PROGRAMS, Box
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import PROGRAMS, Box
 
 FILES = 7_000
 ROUNDS = 7

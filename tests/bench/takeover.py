@@ -2,10 +2,10 @@
 
 import statistics
 
-from tests import postgres
 from tests.bench.measure import Row
 from tests.faults import tree
 from tests.faults.test_takeover import FULL_OUTAGE_S, Owners, play
+from tests.support import postgres
 
 FAULTS = 20
 GOAL_S = 4.0

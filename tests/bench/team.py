@@ -12,10 +12,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from tests.bench.measure import Action, Row, medians, process
-from tests.box import Box
 from tests.hub.team.hosts import NAMESPACE, Host, pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.support.box import Box
 
 CLAIMS = 400
 COMMITS = 30

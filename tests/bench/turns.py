@@ -6,12 +6,12 @@ import resource
 import statistics
 
 from tests.bench.measure import Row, process
-from tests.box import PROGRAMS, Box
 from tests.changes.recorded import numbered
 from tests.history.grown import grow
 from tests.history.in_process import store_of
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import PROGRAMS, Box
 
 ENTRIES = 100_000
 ROUNDS = 41

@@ -4,9 +4,9 @@ import statistics
 import time
 from functools import partial
 
-from tests import crowded_view
 from tests.bench.measure import Row, hub_processor_s
-from tests.waiting import until
+from tests.support import crowded_view
+from tests.support.waiting import until
 
 CHANGES = 40
 GOAL_PERCENT = 2.0

@@ -13,9 +13,9 @@ import psutil
 from watchfiles._rust_notify import RustNotify
 
 from tests.bench.measure import Row, medians
-from tests.box import PROGRAMS, Box
 from tests.hub.watch.watching import is_live
-from tests.waiting import until
+from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import until
 
 FILES = 50_000
 ROUNDS = 11

@@ -11,7 +11,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage import moved_repository, turns
 from synapse_git.repo.git_objects import GitObjects
-from tests.box import called
+from tests.support.box import called
 
 
 def numbered(count=12):

@@ -8,9 +8,9 @@ import time
 import pytest
 
 from synapse_git.history.lines.writers import Cause, Writer
-from tests.box import PROGRAMS
 from tests.changes.recorded import Recorded
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import PROGRAMS
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo.git_objects import GitObjects
 from tests.changes.recorded import Recorded, numbered
-from tests.waiting import until
+from tests.support.waiting import until
 
 # It dies when it has swapped the second file with its draft.
 UNDO_AND_DIE = """

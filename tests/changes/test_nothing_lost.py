@@ -14,7 +14,7 @@ from synapse_git.history.storage import replacing
 from synapse_git.history.storage.blobs import Blobs, blob_id
 from tests.changes.recorded import Recorded, numbered
 from tests.faults.scale import LONG
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def left(outcome):

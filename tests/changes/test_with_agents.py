@@ -7,11 +7,11 @@ import subprocess
 
 import pytest
 
-from tests.box import PROGRAMS
 from tests.changes.recorded import numbered
 from tests.faults.scale import variants
-from tests.hooking import script
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import PROGRAMS
+from tests.support.hooking import script
 
 _UNSHARE = ("unshare", "-Urmpf", "--mount-proc", "--kill-child")
 _ENTER = 'mount --bind "$1" "$1" && mount -o remount,ro,bind "$1" && mount -t tmpfs none "$2" && shift 2 && "$@"'

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from synapse_git.cli.admin import install
-from tests.box import PROGRAMS, Box
-from tests.stopwatch import Stopwatch
+from tests.support.box import PROGRAMS, Box
+from tests.support.stopwatch import Stopwatch
 
 
 @pytest.fixture

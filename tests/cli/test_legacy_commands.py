@@ -12,7 +12,7 @@ import pytest
 from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_git.cli.log.watch import with_former_keys
 from synapse_git.client.hub_client import command
-from tests.box import PROGRAMS
+from tests.support.box import PROGRAMS
 
 
 @pytest.mark.parametrize("content", [b'{"next": "t\xc3\xbcv"}', b'\xef\xbb\xbf{"next": "t\xc3\xbcv"}\r\n'])

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
-from tests.hooking import GIT
+from tests.support.box import Box
+from tests.support.hooking import GIT
 
 
 @pytest.fixture

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
-from tests.hooking import allowed, claim, picture, refused
+from tests.support.box import Box
+from tests.support.hooking import allowed, claim, picture, refused
 
 
 @pytest.fixture

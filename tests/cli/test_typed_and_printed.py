@@ -10,10 +10,10 @@ import pytest
 
 from synapse_git.base import texts
 from synapse_git.client import hub_client
-from tests.box import PROGRAMS, Box
 from tests.faults.scale import variants
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.programs import NODE
+from tests.support.box import PROGRAMS, Box
 
 HOSTILE = ["app/(auth)/$id.tsx", "-rf", "it's; touch ran", "`touch ran`", "new\nline", "a*b", "=ls", "~", "!x #y"]
 PAGE = Path(__file__).parents[2] / "hub/synapse_hub/api/page.html"

@@ -3,7 +3,7 @@
 import re
 
 from synapse_git.client import hub_client
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def until_queued(box):

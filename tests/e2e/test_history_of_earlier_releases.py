@@ -3,9 +3,9 @@
 import pytest
 
 from tests.faults.scale import variants
-from tests.releases import RELEASES, Installation
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.support.releases import RELEASES, Installation
 
 WITH_A_HISTORY = RELEASES[RELEASES.index("5cc1299") :]
 

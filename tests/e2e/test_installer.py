@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from tests import checkout
-from tests.box import PROGRAMS, Box
 from tests.faults.scale import long_only, variants
-from tests.waiting import until
+from tests.support import checkout
+from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import until
 
 # What a machine's owner sets so that packages can be fetched at all.
 _REACH = ("PIP_", "UV_", "SSL_", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")

@@ -13,9 +13,9 @@ from synapse_hooks import refresh
 from synapse_hooks.agents import configuration
 from synapse_hooks.git import hook_files
 from tests.faults.scale import long_only
-from tests.hooking import allowed, claim, refused
-from tests.releases import Installation
-from tests.waiting import until
+from tests.support.hooking import allowed, claim, refused
+from tests.support.releases import Installation
+from tests.support.waiting import until
 
 
 def _version(box):

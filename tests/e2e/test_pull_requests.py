@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from tests.box import Box
 from tests.faults.scale import long_only
+from tests.support.box import Box
 
 SCRIPT = Path(__file__).resolve().parents[2] / ".github/comment_on_conflicts.py"
 LINES = "".join(f"line {number}\n" for number in range(1, 31))

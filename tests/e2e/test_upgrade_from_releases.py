@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.box import Box
 from tests.faults.scale import variants
-from tests.hooking import allowed, refused
-from tests.releases import RELEASES, Installation
+from tests.support.box import Box
+from tests.support.hooking import allowed, refused
+from tests.support.releases import RELEASES, Installation
 
 _WORK = r"""set -e
 printf '#!/bin/sh\necho my own hook >&2\n' >.git/hooks/pre-commit; chmod +x .git/hooks/pre-commit

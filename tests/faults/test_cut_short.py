@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
 from tests.faults.scale import LONG, variants
-from tests.hooking import act, log, picture, script
+from tests.support.box import Box
+from tests.support.hooking import act, log, picture, script
 
 # Quick runs take a step here and there, the long form every one.
 STRIDE = 1 if LONG else 23

@@ -13,13 +13,13 @@ from synapse_git import __version__
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hook_protocol, hub_client
 from synapse_git.client.hub_client import Line
-from tests.box import Box
 from tests.faults.scale import long_only
-from tests.hooking import allowed, claim, refused
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.stopwatch import Stopwatch
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.hooking import allowed, claim, refused
+from tests.support.stopwatch import Stopwatch
+from tests.support.waiting import until
 
 # More than the hub has ways to answer at a time, were they shared by all.
 _QUESTIONS = 12

@@ -21,7 +21,7 @@ from tests.faults.grammar import BODIES, HOSTILE, message
 from tests.faults.scale import long_only, times
 from tests.faults.served import Served, ask
 from tests.faults.tree import breakage
-from tests.waiting import until
+from tests.support.waiting import until
 
 MEGABYTE = 1024
 PROTOCOL = "hub/synapse_hub/api/connection_limits.py"

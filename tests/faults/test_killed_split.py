@@ -10,11 +10,11 @@ from itertools import count
 
 import pytest
 
-from tests.box import Box
 from tests.changes.recorded import numbered
 from tests.faults.scale import LONG, long_only
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 # Runs the module argv[1]. Steps count from the call of the function argv[2], and it dies before step argv[3].
 DIE_AT_A_STEP = """

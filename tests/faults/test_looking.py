@@ -2,9 +2,9 @@
 
 from functools import partial
 
-from tests import crowded_view
 from tests.faults.scale import times
-from tests.waiting import until
+from tests.support import crowded_view
+from tests.support.waiting import until
 
 
 def test_each_change_reaches_an_open_view(box):

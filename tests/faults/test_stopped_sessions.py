@@ -20,7 +20,7 @@ from tests.faults import tree
 from tests.faults.scale import long_only
 from tests.faults.served import JSON, Served
 from tests.faults.tree import Breakage, breakage
-from tests.stopwatch import Stopwatch
+from tests.support.stopwatch import Stopwatch
 
 CONSTANTS = "synapse_git/base/constants.py"
 SESSION = "hub/synapse_hub/api/connection_limits.py"

@@ -19,7 +19,6 @@ from synapse_git.base.errors import HubUnreachable
 from synapse_git.client.hub_client import Line
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile
-from tests import postgres
 from tests.faults import history, tree
 from tests.faults.clients import Client, Crowd
 from tests.faults.history import Call
@@ -27,7 +26,8 @@ from tests.faults.scale import LONG, long_only, times
 from tests.faults.served import Served, ask
 from tests.faults.tree import Breakage, breakage
 from tests.hub.team.proxy import Proxy
-from tests.waiting import until
+from tests.support import postgres
+from tests.support.waiting import until
 
 STORE = "hub/synapse_hub/journal/postgres_store.py"
 # So that the short form is short.

@@ -30,7 +30,7 @@ from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Answered
 from tests.faults.scale import LONG, long_only, times
 from tests.hub.services import Rig, give, keyed, running, take
-from tests.waiting import until
+from tests.support.waiting import until
 
 DAY = 86_400.0
 TASKS_A_DAY = times(10, 400)

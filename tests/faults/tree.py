@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from tests import checkout
+from tests.support import checkout
 
 ROOT = Path(__file__).resolve().parents[2]
 """The tree that this module lies in."""

@@ -22,7 +22,7 @@ from tests.history.ownership_model import ADDED, FILE, REMOVED, Mark
 from tests.history.random_work import PERSON, text_of
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 class Driver:

@@ -18,7 +18,7 @@ from synapse_git.history.storage.store import Store
 from tests.faults.scale import variants
 from tests.history.grown import grow
 from tests.history.in_process import store_of
-from tests.waiting import until
+from tests.support.waiting import until
 
 FEW, MANY = 1500, 6000
 # Reading one more row takes a few steps, so this is far less than a scan of any kind of row.

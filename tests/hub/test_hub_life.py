@@ -20,9 +20,9 @@ import pytest
 from synapse_git.base import hub_process, processes
 from synapse_git.base.errors import HubUnreachable, SynapseError
 from synapse_git.client.hub_client import Line, connect
-from tests.box import Box
 from tests.faults.scale import times
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 JSON = (("Content-Type", "application/json"),)
 CLIENTS = """

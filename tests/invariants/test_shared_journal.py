@@ -13,7 +13,7 @@ import pytest
 
 from synapse_hub.journal import export_and_repair, journal
 from tests.hub.services import FakeClock, Rig, give, keyed, running, take
-from tests.waiting import until
+from tests.support.waiting import until
 
 postgres_store = pytest.importorskip("synapse_hub.journal.postgres_store", exc_type=ImportError)
 

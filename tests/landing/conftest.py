@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
 from tests.landing.project import Project
 from tests.landing.remote import Remote
+from tests.support.box import Box
 
 
 @pytest.fixture(scope="module")

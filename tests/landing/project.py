@@ -2,7 +2,7 @@
 
 import shlex
 
-from tests.box import Box
+from tests.support.box import Box
 
 
 class Project:

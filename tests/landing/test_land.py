@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from tests.box import PROGRAMS
-from tests.hooking import GIT
 from tests.landing.project import Project
+from tests.support.box import PROGRAMS
+from tests.support.hooking import GIT
 
 
 def test_of_eight_branches_of_which_two_fail_only_together_seven_land(project):

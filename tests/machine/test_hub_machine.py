@@ -25,7 +25,7 @@ from tests.faults.scale import times
 from tests.hub.services import FakeClock, Rig
 from tests.machine.shadow import CAP
 from tests.machine.test_core_machine import AGENTS, KEYS, PRINCIPALS, SCOPES, TREES, CoreMachine, take
-from tests.waiting import until
+from tests.support.waiting import until
 
 UNKNOWN = "JOURNAL_UNAVAILABLE"
 _FILES = ("journal.mark", "journal.db", "journal.db-wal")

@@ -19,12 +19,12 @@ from typing import Any, NamedTuple
 import pytest
 
 from synapse_git.client import hub_client
-from tests.box import Box
 from tests.faults import scale
 from tests.faults.scale import long_only
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 STEPS = scale.times(40, 1500)
 SEEDS = range(scale.times(1, 8))

@@ -18,10 +18,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from synapse_hub.guard.dialects import dialect_of
-from tests.box import PROGRAMS as OURS
-from tests.box import Box
 from tests.real_agents.model import Call, Model
 from tests.real_agents.programs import PROGRAMS, Program
+from tests.support.box import PROGRAMS as OURS
+from tests.support.box import Box
 
 _LONGEST_S = 240.0
 _TIMED_EDITS = 16  # after some thirty turns Gemini CLI hangs with our model

@@ -4,7 +4,7 @@ import pytest
 
 from synapse_git.repo import bases, fork_points, mainlines
 from synapse_git.repo.bases import Why
-from tests.box import Box
+from tests.support.box import Box
 
 SAVE = 'save() { echo "$1" >"$1"; git add -A; git commit -qm "$1"; }; '
 # main: a, b, c. release/1 leaves it at a, and develop at b. production is at a, with a commit of its own.

@@ -11,7 +11,7 @@ import pytest
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
-from tests.box import Box
+from tests.support.box import Box
 
 
 @pytest.fixture

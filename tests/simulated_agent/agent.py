@@ -13,10 +13,10 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Self
 
-from tests.box import Box, Result
 from tests.simulated_agent import answers, programs
 from tests.simulated_agent.outcome import Decision, Outcome
 from tests.simulated_agent.routes import OpenCodePlugin, Route, StraightToHub
+from tests.support.box import Box, Result
 
 _numbers = count()
 _INTRODUCTION = re.compile(

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
-from tests.box import Result
+from tests.support.box import Result
 
 
 class Decision(StrEnum):

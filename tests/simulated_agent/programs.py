@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_names
-from tests.box import Box
+from tests.support.box import Box
 
 PAYLOADS = Path(__file__).with_name("payloads")
 NODE = shutil.which("node")

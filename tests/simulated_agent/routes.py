@@ -17,8 +17,8 @@ from synapse_git import __version__
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.client import hook_protocol
 from synapse_git.client.hub_client import Line
-from tests.box import Box, Result
 from tests.simulated_agent.programs import NODE, installed_as
+from tests.support.box import Box, Result
 
 _TIMEOUT_S = 30.0
 _running: list[_Child] = []

@@ -12,7 +12,7 @@ from synapse_git.views import branch_states, side_by_side, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
 from synapse_hub.service.overview.refreshed import Refreshed, Source
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def row_of(branch, *agents, name="", conflicts=(), losses=False):

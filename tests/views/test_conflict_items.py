@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.shop import as_person
+from tests.support.shop import as_person
 
 
 @pytest.fixture(autouse=True)

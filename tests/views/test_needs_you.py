@@ -7,11 +7,11 @@ import pytest
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.client import hub_client
 from synapse_git.views import marks
-from tests import browser, shop
 from tests.cli.status.test_views import link
-from tests.shop import as_person
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support import browser, shop
+from tests.support.shop import as_person
+from tests.support.waiting import until
 
 
 @pytest.fixture

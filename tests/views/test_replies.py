@@ -12,7 +12,7 @@ from synapse_git.base.errors import HubUnreachable
 from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.overview import Snapshot
 from synapse_git.views.replies.worktrees import Worktrees
-from tests.releases import Installation
+from tests.support.releases import Installation
 
 RELEASE_0_5_0 = "324ec93"
 

@@ -13,9 +13,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from tests.bench.measure import medians
-from tests.box import Box
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.support.box import Box
 
 ROUNDS = 60
 REVERTED = (25, 50, 75, 100)

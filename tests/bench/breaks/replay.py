@@ -14,7 +14,7 @@ from synapse_git.merging.outlines.contents import Contents
 from synapse_git.merging.outlines.sides import LocalSide, Source
 from synapse_git.repo import bases
 from synapse_git.repo.git_objects import GitObjects
-from tests.box import Box
+from tests.support.box import Box
 
 
 class Replay:

@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from tests.box import PROGRAMS
 from tests.changes.recorded import Recorded, numbered
-from tests.hooking import script
+from tests.support.box import PROGRAMS
+from tests.support.hooking import script
 
 MINE = numbered().replace("line 6\n", "by ana\n")
 

@@ -7,10 +7,10 @@ import subprocess
 
 import pytest
 
-from tests.box import PROGRAMS
 from tests.changes.turns.clone import Clone
 from tests.simulated_agent.routes import OwnProcess
-from tests.waiting import until_files_are_newer
+from tests.support.box import PROGRAMS
+from tests.support.waiting import until_files_are_newer
 
 SAVE = "echo MINE >>docs/guide.md"
 

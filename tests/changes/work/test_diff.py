@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from tests.box import PROGRAMS
 from tests.changes.recorded import Recorded, numbered
+from tests.support.box import PROGRAMS
 
 
 @pytest.mark.parametrize("object_format", ["sha1", "sha256"])

@@ -7,7 +7,7 @@ import psutil
 
 from synapse_git.cli.admin.demo import stage
 from synapse_git.client import hub_client
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def test_two_machines_show_a_claim_a_refusal_and_a_warning_and_leave_nothing(box, monkeypatch):

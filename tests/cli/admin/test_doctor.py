@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from synapse_git.base import shared_mounts
-from tests.box import PROGRAMS, Box
 from tests.faults.scale import long_only
-from tests.hooking import allowed
-from tests.waiting import until
+from tests.support.box import PROGRAMS, Box
+from tests.support.hooking import allowed
+from tests.support.waiting import until
 
 
 def _clean(repo: Path, box: Box) -> None:

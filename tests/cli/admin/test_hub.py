@@ -8,8 +8,8 @@ import socket
 import subprocess
 from pathlib import Path
 
-from tests.box import PROGRAMS, Box
-from tests.waiting import until
+from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import until
 
 
 def test_start_comes_back_when_the_hub_grants(box: Box) -> None:

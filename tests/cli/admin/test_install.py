@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
+from tests.support.box import Box
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 _OLD_HUB = "import sys, synapse_git; synapse_git.__version__ = '0.0.1'; " + (
     "from synapse_hub.__main__ import main; sys.exit(main(['run']))"

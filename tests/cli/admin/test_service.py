@@ -11,10 +11,10 @@ import pytest
 
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.admin.hub import service
-from tests import systemd
-from tests.box import Box
 from tests.faults.scale import long_only
-from tests.waiting import until
+from tests.support import systemd
+from tests.support.box import Box
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
 

@@ -11,9 +11,9 @@ import pytest
 
 from synapse_git import __version__
 from synapse_git.base import hub_process
-from tests.box import Box
 from tests.faults.scale import long_only, times, variants
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 OTHER_VERSION = """
 import sys, synapse_git

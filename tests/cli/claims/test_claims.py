@@ -7,7 +7,7 @@ import socket
 import time
 from pathlib import Path
 
-from tests.box import Box
+from tests.support.box import Box
 
 UNGUARDED = "note: nothing stops others' commits yet, since the hooks are not installed: synapse-git install\n"
 

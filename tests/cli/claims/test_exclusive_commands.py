@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import PROGRAMS, Box
 from tests.cli.waiting_claims import until_queued
-from tests.waiting import until
+from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import until
 
 FREE_WITHIN_S = 10.0
 

@@ -14,10 +14,10 @@ import pytest
 
 from synapse_git.base import hub_process
 from synapse_git.client import hub_client
-from tests.box import PROGRAMS, Box
 from tests.cli.waiting_claims import until_queued
-from tests.stopwatch import Stopwatch
-from tests.waiting import until
+from tests.support.box import PROGRAMS, Box
+from tests.support.stopwatch import Stopwatch
+from tests.support.waiting import until
 
 
 @pytest.fixture

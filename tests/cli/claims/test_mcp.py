@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 
 def test_an_agent_without_hooks_claims_asks_and_talks_by_tools(box: Box, repo: Path) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 
 @pytest.fixture

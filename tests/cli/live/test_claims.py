@@ -2,8 +2,8 @@
 
 import json
 
-from tests.live_terminal import live_view
-from tests.waiting import until
+from tests.support.live_terminal import live_view
+from tests.support.waiting import until
 
 
 def owners(box):

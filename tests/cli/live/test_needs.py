@@ -2,8 +2,8 @@
 
 import json
 
-from tests.live_terminal import live_view
-from tests.waiting import until
+from tests.support.live_terminal import live_view
+from tests.support.waiting import until
 
 
 def test_what_needs_the_person_comes_first_and_unseen_turns_are_reviewed_until_they_are_marked(box, claude):

@@ -9,7 +9,7 @@ import termios
 
 import pytest
 
-from tests.waiting import until
+from tests.support.waiting import until
 
 ENTER_SCREEN, LEAVE_SCREEN, SHOW_CURSOR = "\x1b[?1049h", "\x1b[?1049l", "\x1b[?25h"
 # Unlike bash and zsh, a plain sh does not repair the terminal's modes after a job has stopped.

@@ -1,7 +1,7 @@
 """Undoing one change from the live view's diff."""
 
-from tests.live_terminal import live_view
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.live_terminal import live_view
 
 PATH = "pages/[id] x.txt"
 BASE = "".join(f"line {number}\n" for number in range(1, 13))

@@ -15,8 +15,8 @@ import psutil
 import pytest
 
 from synapse_git.client import hub_client
-from tests.box import PROGRAMS, Box
-from tests.waiting import until
+from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import until
 
 RENEWALS = 60
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from synapse_git.client.hook_protocol import ATTENDED
-from tests.live_terminal import live_view
-from tests.shop import as_person
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.live_terminal import live_view
+from tests.support.shop import as_person
+from tests.support.waiting import until
 
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
 _numbers = count()

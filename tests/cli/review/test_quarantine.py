@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from tests.releases import RELEASES, Installation
+from tests.support.releases import RELEASES, Installation
 
 # What that release's watcher called to put a holder's content back.
 _QUARANTINE = """

@@ -10,9 +10,9 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from tests.box import PROGRAMS
 from tests.changes.undo.watched import Watched
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import PROGRAMS
 
 EDIT = "perl -pi -e 's/ ([147])$/ NEW$1/' a b"
 LOG_IN = "import os, sys; os.login_tty(os.dup(0)); os.execv(sys.argv[1], sys.argv[1:])"

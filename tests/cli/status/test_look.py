@@ -9,7 +9,7 @@ import pytest
 
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout
-from tests.box import PROGRAMS, Box
+from tests.support.box import PROGRAMS, Box
 
 
 @pytest.fixture

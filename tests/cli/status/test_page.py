@@ -1,8 +1,8 @@
 """Where the page opens, its colours, and its narrow layout."""
 
-from tests import browser
 from tests.cli.status.test_views import link
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support import browser
 
 MARKUP = """<img src=x onerror="document.title='ran'"> 😀 &amp; </span><script>let n = 1</script>"""
 

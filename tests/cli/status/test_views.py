@@ -20,11 +20,11 @@ import uvicorn
 from synapse_hub.api import web_page
 from synapse_hub.service.services import Services
 from synapse_hub.writer import Hub
-from tests import browser, busy_day
-from tests.box import PROGRAMS, Box
 from tests.faults.scale import long_only
 from tests.hub.services import running
-from tests.waiting import until
+from tests.support import browser, busy_day
+from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import until
 
 TEAM = ("claude-1", "claude-2", "codex-1", "gemini-1")
 

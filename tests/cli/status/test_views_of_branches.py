@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from tests import shop
-from tests.box import Box
-from tests.live_terminal import live_view
-from tests.shop import as_person
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support import shop
+from tests.support.box import Box
+from tests.support.live_terminal import live_view
+from tests.support.shop import as_person
 
 
 @pytest.fixture(scope="module")

@@ -7,13 +7,13 @@ import pytest
 from synapse_git.cli.worktrees import team_listing
 from synapse_git.merging.outlines.outline import Agent, File, Machine, Outline
 from synapse_git.views import team_work
-from tests import browser
-from tests.box import Box
 from tests.cli.status.test_views import link
 from tests.hub.team.hosts import pair
-from tests.live_terminal import live_view
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support import browser
+from tests.support.box import Box
+from tests.support.live_terminal import live_view
+from tests.support.waiting import until
 
 ODD = "<img src=x>\x1b[2J"
 CONFLICT = "cart on b and your main conflict in src/a.py"

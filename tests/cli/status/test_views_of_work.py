@@ -8,13 +8,13 @@ import pytest
 
 from synapse_git.agents import pending_calls
 from synapse_git.client import hub_client
-from tests import browser
-from tests.box import PROGRAMS, Box
 from tests.cli.status.test_views import fetch, link
-from tests.live_terminal import live_view
-from tests.shop import as_person
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support import browser
+from tests.support.box import PROGRAMS, Box
+from tests.support.live_terminal import live_view
+from tests.support.shop import as_person
+from tests.support.waiting import until
 
 MARKUP = "<img src=x onerror=\"document.title='ran'\">"
 

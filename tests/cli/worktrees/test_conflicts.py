@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import PROGRAMS, Box
-from tests.hooking import picture
+from tests.support.box import PROGRAMS, Box
+from tests.support.hooking import picture
 
 TEXT = "".join(f"line {number}\n" for number in range(1, 31))
 

@@ -13,11 +13,11 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.storage import moved_repository
 from synapse_git.history.storage.blobs import Blobs
-from tests.box import PROGRAMS
 from tests.history.in_process import copies, store_of
-from tests.hooking import picture
 from tests.hub.watch.watching import lost
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import PROGRAMS
+from tests.support.hooking import picture
 
 
 def keep(box, cwd=None):

@@ -2,13 +2,13 @@
 
 import pytest
 
-from tests.box import Box
-from tests.hooking import picture
 from tests.hub.watch.watching import lost
-from tests.releases import Installation
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.hooking import picture
+from tests.support.releases import Installation
+from tests.support.waiting import until
 
 _KEEP = "import os; from synapse_git import backups; backups.keep_copy(os.getcwd(), os.getcwd() + '/.git', 'a test')"
 

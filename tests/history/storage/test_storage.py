@@ -16,10 +16,10 @@ from synapse_git.history.storage import location, upkeep
 from synapse_git.history.storage.blobs import Blobs
 from synapse_hub.watch.histories import Histories
 from tests.history.in_process import copies, store_of
-from tests.hooking import picture
 from tests.hub.watch.watching import lost
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.hooking import picture
+from tests.support.waiting import until
 
 SECRET = "hunter2-0f9e8d"
 

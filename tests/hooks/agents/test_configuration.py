@@ -15,9 +15,9 @@ from synapse_git.agents.programs import PROGRAMS as CODING_AGENTS
 from synapse_git.base.errors import CheckoutError
 from synapse_hooks.agents.configuration import Configuration
 from synapse_hooks.agents.json_hooks import JsonHooks, read
-from tests.box import PROGRAMS, Box
 from tests.faults.scale import times
-from tests.permissions import CONFINED, needs_modes
+from tests.support.box import PROGRAMS, Box
+from tests.support.permissions import CONFINED, needs_modes
 
 FOREIGN = {
     "empty object": "{}",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
+from tests.support.box import Box
 
 # What Codex itself wrote into its configuration when its user trusted these hooks, by event and position.
 TRUSTED = {

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from synapse_git.client import hub_client
-from tests.box import Box
+from tests.support.box import Box
 
 
 @pytest.fixture(scope="module")

@@ -13,8 +13,8 @@ from synapse_git.base import hub_process
 from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks import start_hub
 from synapse_hub.guard.calls import unchecked
-from tests.hooking import claim
-from tests.waiting import until
+from tests.support.hooking import claim
+from tests.support.waiting import until
 
 # It computes until the file `gate` exists, either before it has a socket or between that and its first answer.
 HUB = """

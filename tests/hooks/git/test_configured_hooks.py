@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
-from tests.hooking import act, allowed, claim, log, picture, refused, script, since
+from tests.support.box import Box
+from tests.support.hooking import act, allowed, claim, log, picture, refused, script, since
 
 pytestmark = since(2, 54)
 

@@ -10,9 +10,9 @@ import pytest
 
 from synapse_git.repo import checkout_ids, unseen_worktrees
 from synapse_hooks.git import hook_config
-from tests.box import Box
 from tests.faults.scale import variants
-from tests.hooking import allowed, claim, log, picture, refused, script
+from tests.support.box import Box
+from tests.support.hooking import allowed, claim, log, picture, refused, script
 
 
 class Sides:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
-from tests.hooking import SHELLS, allowed, claim, log, refused, run_hook_by, script
+from tests.support.box import Box
+from tests.support.hooking import SHELLS, allowed, claim, log, refused, run_hook_by, script
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from synapse_hooks import launch
-from tests.box import Box
-from tests.hooking import act, allowed, claim, log, refused, script
+from tests.support.box import Box
+from tests.support.hooking import act, allowed, claim, log, refused, script
 
 # What its hooks ran, and what followed from the exit status.
 _ASK = f"""#!/bin/sh

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from synapse_hooks.git import hook_files
-from tests.box import Box
-from tests.hooking import act, allowed, claim, hooks_dir, log, picture, refused, run, script
+from tests.support.box import Box
+from tests.support.hooking import act, allowed, claim, hooks_dir, log, picture, refused, run, script
 
 
 def _guard(box: Box, cwd: Path | None = None) -> None:

@@ -22,9 +22,9 @@ from synapse_git import __version__
 from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks import start_hub
 from synapse_hooks.git import hook_config, hook_files
-from tests.box import Box, Result
-from tests.hooking import SHELLS, act, allowed, claim, refused, run_hook_by, script
-from tests.waiting import until
+from tests.support.box import Box, Result
+from tests.support.hooking import SHELLS, act, allowed, claim, refused, run_hook_by, script
+from tests.support.waiting import until
 
 WARN = ("git", "config", "synapse.guard.hubDown", "warn")
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from synapse_hooks.git import hook_files
-from tests.box import Box
-from tests.hooking import act, log, picture, run, script
+from tests.support.box import Box
+from tests.support.hooking import act, log, picture, run, script
 
 KEPT = "hooks.kept-by-synapse-git/prepare-commit-msg"
 

@@ -5,11 +5,11 @@ import shutil
 
 import pytest
 
-from tests.box import Box
 from tests.faults.scale import variants
-from tests.hooking import act, hooks_dir, log, script
-from tests.releases import Installation
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.hooking import act, hooks_dir, log, script
+from tests.support.releases import Installation
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
 

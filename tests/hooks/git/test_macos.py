@@ -8,8 +8,8 @@ import stat
 import pytest
 
 from synapse_hooks.git import hook_config
-from tests.box import Box
-from tests.hooking import allowed, claim, hooks_dir, log, refused, script
+from tests.support.box import Box
+from tests.support.hooking import allowed, claim, hooks_dir, log, refused, script
 
 # A real bash 3.2, if there is one to test with.
 BASH = os.environ.get("TEST_BASH") or shutil.which("bash")

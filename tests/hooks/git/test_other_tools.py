@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import PROGRAMS, Box
 from tests.faults.scale import long_only
-from tests.hooking import act, allowed, claim, log, picture, refused, script
+from tests.support.box import PROGRAMS, Box
+from tests.support.hooking import act, allowed, claim, log, picture, refused, script
 
 FETCH_S = 90
 # Where the fetched tools lie, once for all workers of a test run.

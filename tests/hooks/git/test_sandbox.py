@@ -10,8 +10,8 @@ import time
 import pytest
 
 from synapse_git.client import hook_protocol, hub_client
-from tests.box import PROGRAMS
-from tests.hooking import allowed, claim, refused
+from tests.support.box import PROGRAMS
+from tests.support.hooking import allowed, claim, refused
 
 _UNSHARE = ("unshare", "-Urmpf", "--mount-proc", "--kill-child")
 _ENTER = 'mount --bind "$1" "$1" && mount -o remount,ro,bind "$1" && mount -t tmpfs none "$2" && shift 2 && "$@"'

@@ -19,8 +19,8 @@ from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks.agents import configuration
 from synapse_hub.guard.transport.hook_pipes import HookPipes
 from tests.faults.scale import times
-from tests.hooking import allowed, claim, log, script
-from tests.waiting import until
+from tests.support.hooking import allowed, claim, log, script
+from tests.support.waiting import until
 
 AGENTS_TIMEOUT_S = 10
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box, Result
 from tests.faults.scale import variants
-from tests.hooking import allowed, claim, refused
+from tests.support.box import Box, Result
+from tests.support.hooking import allowed, claim, refused
 
 
 @pytest.fixture

@@ -22,7 +22,7 @@ from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile, Peer, Place
 from synapse_hub.team.identity import Identity
 from synapse_hub.team.signatures import SignedRequest, Signer
-from tests.box import Box
+from tests.support.box import Box
 
 PEER = Ed25519PrivateKey.generate()
 FREE = Place("127.0.0.1", 0)

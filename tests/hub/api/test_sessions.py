@@ -20,7 +20,7 @@ from websockets.sync.client import connect
 
 from synapse_git.base.constants import IDENTITY_CLOSE_CODE, MIN_SECRET_CHARACTERS, NAME_OWNED_CLOSE_CODE
 from tests.faults.served import JSON, Served, ask
-from tests.stopwatch import Stopwatch
+from tests.support.stopwatch import Stopwatch
 
 _PATIENCE_S = 10.0
 

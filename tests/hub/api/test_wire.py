@@ -14,8 +14,8 @@ import pytest
 
 from synapse_git.base.constants import MAX_DECLARED_PATHS, MAX_HEADER_BYTES, WIRE_PROTOCOL_VERSION
 from synapse_git.client.hub_client import Answer, Line, connect
-from tests.box import Box
-from tests.stopwatch import Stopwatch
+from tests.support.box import Box
+from tests.support.stopwatch import Stopwatch
 
 JSON = ("Content-Type", "application/json")
 PATHS = ("Content-Type", "application/x-synapse-paths")

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from tests.box import Box
+from tests.support.box import Box
 
 A, B, GUIDE = "src/a.py", "src/b.py", "docs/guide.md"
 

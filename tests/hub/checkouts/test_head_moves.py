@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from synapse_hub.checkouts.head_moves import Action, HeadMoves
-from tests.box import Box
+from tests.support.box import Box
 
 
 @pytest.fixture

@@ -12,8 +12,8 @@ import pytest
 from synapse_git.agents import agent_names
 from synapse_git.client import hub_client
 from synapse_git.client.hook_protocol import ATTENDED
-from tests.box import Box
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import Box
 
 FREE = ""
 _NUMBERS = count()

@@ -6,7 +6,7 @@ from synapse_git.client import hub_client
 from synapse_git.history.storage import turn_ends
 from tests.history.in_process import store_of
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def listed(box):

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Self
 
 from tests.hub.team.hosts import Host
-from tests.waiting import until
+from tests.support.waiting import until
 
 _PLACES = (
     "/usr/lib/*/faketime/libfaketime.so.1",

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
 from tests.hub.team import network
 from tests.hub.team.hosts import Host, found, join, origin, pair
 from tests.hub.team.network import Network, Wired
+from tests.support.box import Box
 
 missing = cache(network.missing)
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from synapse_git.client import hub_client
-from tests.box import Box, Result
+from tests.support.box import Box, Result
 
 NAMESPACE = "acme/api"
 PROMPTLY_S = 10.0

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple, Self
 
 from tests.hub.team.hosts import Host
-from tests.waiting import until
+from tests.support.waiting import until
 
 _PROGRAMS = ("unshare", "nsenter", "ip", "nft")
 _ROUTED = "/proc/sys/net/ipv4/ip_forward"

@@ -5,9 +5,9 @@ import pytest
 from synapse_git import __version__
 from tests.faults.scale import variants
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, found, invite, join, origin, switch
-from tests.releases import Installation
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.releases import Installation
+from tests.support.waiting import until
 
 
 def install_old_release(host):

@@ -9,13 +9,13 @@ from contextlib import contextmanager
 import pytest
 
 from synapse_git.client import hub_client
-from tests.box import PROGRAMS
 from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import NAMESPACE, Host, edits_of, found, join, origin, pair, switch
-from tests.releases import Installation
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
-from tests.waiting import until
+from tests.support.box import PROGRAMS
+from tests.support.releases import Installation
+from tests.support.waiting import until
 
 PLACES = ["lock-member", "lock-owner", "warn-member", "warn-owner"]
 LAST_RELEASE_THAT_ONLY_LOCKS = "324ec93"

@@ -2,7 +2,7 @@
 
 from synapse_hub import hub_config
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, found, join, switch
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def test_members_follow_a_change_also_after_having_been_away(team):

@@ -18,11 +18,11 @@ from synapse_hub import hub_config
 from synapse_hub.team.identity import load_identity
 from synapse_hub.team.peer_client import client_context
 from synapse_hub.team.signatures import SignedRequest, Signer
-from tests.box import Box
 from tests.faults.scale import long_only
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, heard, join, origin
 from tests.hub.team.proxy import Proxy
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
 from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+from tests.support.box import Box
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, invite, join
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def test_who_leaves_is_no_member_and_holds_nothing(team: tuple[Host, Host]) -> None:

@@ -1,7 +1,7 @@
 """`send --to MACHINE` reaches the person there."""
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def bodies(host, agent=""):

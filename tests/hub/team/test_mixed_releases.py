@@ -6,8 +6,8 @@ from synapse_git import __version__
 from synapse_hub.team.feed import Freed, decode_line
 from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, free_port, join, origin
-from tests.releases import RELEASES, Installation
-from tests.waiting import until
+from tests.support.releases import RELEASES, Installation
+from tests.support.waiting import until
 
 PREVIOUS_VERSION = "0.1.0"
 

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from tests.faults.scale import long_only
 from tests.hub.team.hosts import PROMPTLY_S, Host
 from tests.hub.team.network import Wired
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def established(host: Host) -> list[str]:

@@ -16,10 +16,10 @@ from synapse_hub.service.problems import problem_document
 from synapse_hub.service.verdicts import Trial
 from tests.hub.team import two_hubs
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, heard, invite, join, origin, pair
-from tests.releases import Installation
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.releases import Installation
+from tests.support.waiting import until
 
 UNCHECKED = "not checked against the claims of other machines"
 LEAVE = f"synapse-git team leave {NAMESPACE}"

@@ -13,7 +13,7 @@ from websockets.sync.client import ClientConnection, connect
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host
 from tests.hub.watch.watching import foreign_edits, is_live
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def told(host: Host) -> dict[str, tuple[str, str, list[str]]]:

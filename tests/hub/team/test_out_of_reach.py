@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, free_port, pair
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 @contextmanager

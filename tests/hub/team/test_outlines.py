@@ -13,9 +13,9 @@ from synapse_hub.team.peer_client import JSON
 from tests.faults.scale import variants
 from tests.hub.team.hosts import NAMESPACE, Host, join, origin, pair, switch
 from tests.hub.team.posing import client_of
-from tests.releases import Installation
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.releases import Installation
+from tests.support.waiting import until
 
 GOOD = {"id": "a" * 16, "branch": "cart", "base": "1" * 40, "tip": "2" * 40, "files": [{"path": "x", "kind": "added"}]}
 

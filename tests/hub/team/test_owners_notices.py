@@ -2,7 +2,7 @@
 
 from tests.hub.team.hosts import PROMPTLY_S, Host, found, join, origin
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def test_a_holder_reads_the_real_name_of_a_third_machines_agent_and_no_mail(box, tmp_path):

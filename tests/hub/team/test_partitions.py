@@ -21,7 +21,7 @@ from synapse_hub import hub_config
 from tests.faults.scale import long_only, times
 from tests.hub.team.hosts import PROMPTLY_S, Host, heard
 from tests.hub.team.network import Network, Wired
-from tests.waiting import until
+from tests.support.waiting import until
 
 ROUNDS = times(4, 25)
 PATHS = ("src/a.py", "docs/guide.md")

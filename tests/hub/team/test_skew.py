@@ -13,12 +13,12 @@ from typing import NamedTuple
 import pytest
 
 from synapse_git.base.constants import LEASE_CACHE_SECONDS, REVOCATION_SECONDS
-from tests.box import Box
 from tests.faults.scale import LONG, long_only
 from tests.hub.team.clocks import Clock, library
 from tests.hub.team.hosts import PROMPTLY_S, Host, found, join, origin
 from tests.hub.team.proxy import Proxy
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 HOUR = 3600.0
 

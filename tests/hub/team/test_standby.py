@@ -11,7 +11,7 @@ import pytest
 from synapse_git.base import hub_process
 from tests.faults.scale import long_only
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, free_port, invite, join, switch
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 @pytest.fixture

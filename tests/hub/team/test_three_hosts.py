@@ -12,11 +12,11 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from tests.box import Box
 from tests.faults.scale import times
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join, origin
 from tests.hub.team.proxy import Proxy
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 ROUNDS = times(8, 400)
 PATHS = ("src/a.py", "docs/guide.md")

@@ -16,7 +16,7 @@ from synapse_hub.hub_config import Place
 from tests.hub.services import running
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join, origin
 from tests.hub.team.two_hubs import Side, Way, pair
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def owner(host):

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, heard, join
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 
 def test_inv_mh_1_one_path_has_one_holder_on_two_hosts(shared: tuple[Host, Host]) -> None:

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any
 
 from synapse_git.client import hub_client
-from tests.box import Box
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, origin
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.waiting import until
 
 
 def listed(host: Host, root: Path) -> dict[str, Any]:

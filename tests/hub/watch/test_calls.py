@@ -13,7 +13,7 @@ from synapse_git.history.storage import location
 from tests.history.in_process import store_of
 from tests.hub.watch.watching import lost, owners, recorded
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until, until_files_are_newer
+from tests.support.waiting import until, until_files_are_newer
 
 PERSON = [""]
 

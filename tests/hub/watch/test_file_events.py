@@ -19,9 +19,9 @@ from synapse_hub.watch import file_events, marker_events, watched_checkout
 from synapse_hub.watch.histories import Histories
 from tests.faults.scale import long_only
 from tests.history.in_process import copies
-from tests.hooking import claim
 from tests.hub.watch.watching import foreign_edits, worktree
-from tests.waiting import until
+from tests.support.hooking import claim
+from tests.support.waiting import until
 
 LINUX = sys.platform == "linux"
 BOTH = pytest.mark.parametrize("watched", ["inotify", "markers"] if LINUX else ["markers"], indirect=True)

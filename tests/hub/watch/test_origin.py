@@ -3,10 +3,10 @@
 import pytest
 
 from tests.faults.scale import times
-from tests.hooking import claim, script
 from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.hooking import claim, script
+from tests.support.waiting import until
 
 
 @pytest.fixture

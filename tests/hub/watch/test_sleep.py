@@ -8,7 +8,7 @@ from synapse_git.history.attribution.file_writers import Call
 from synapse_git.repo import checkout
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.sleep import AWAKE_S, TEND_ASLEEP_EVERY_S, Sleep
-from tests.waiting import until
+from tests.support.waiting import until
 
 ASLEEP = AWAKE_S + 1
 

@@ -6,10 +6,10 @@ import signal
 import pytest
 
 from synapse_git.client import hub_client
-from tests.hooking import claim
 from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, worktree
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until, until_housekeeping_has_run
+from tests.support.hooking import claim
+from tests.support.waiting import until, until_housekeeping_has_run
 
 
 @pytest.fixture

@@ -2,10 +2,10 @@
 
 from synapse_git.history.storage import location
 from tests.history.in_process import copies
-from tests.hooking import claim
 from tests.hub.watch.watching import foreign_edits, is_live, worktree
-from tests.stopwatch import Stopwatch
-from tests.waiting import until, until_housekeeping_has_run
+from tests.support.hooking import claim
+from tests.support.stopwatch import Stopwatch
+from tests.support.waiting import until, until_housekeeping_has_run
 
 
 def test_the_hub_watches_where_somebody_is_and_stops_when_nobody_is(box, repo):

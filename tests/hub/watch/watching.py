@@ -7,7 +7,7 @@ from synapse_git.base import repo_paths
 from synapse_git.client import hub_client
 from synapse_git.history.lines.writers import names
 from tests.history.in_process import store_of
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def worktree(box, cwd=None):

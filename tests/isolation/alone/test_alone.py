@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 from synapse_git.isolation.alone import places
-from tests.box import PROGRAMS
 from tests.changes.recorded import numbered
-from tests.waiting import until
+from tests.support.box import PROGRAMS
+from tests.support.waiting import until
 
 FILES = "find . -name .git -prune -o ! -type d -print | sort"
 

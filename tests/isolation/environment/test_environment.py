@@ -5,8 +5,8 @@ import venv
 
 import pytest
 
-from tests.box import PROGRAMS
-from tests.permissions import CONFINED, needs_modes
+from tests.support.box import PROGRAMS
+from tests.support.permissions import CONFINED, needs_modes
 
 FINDER = """
 import sys, importlib.util

@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from synapse_git.isolation.prepare import ports, servers
-from tests.box import PROGRAMS
 from tests.isolation.prepare.test_prepare import add_worktree
-from tests.permissions import CONFINED, needs_modes
+from tests.support.box import PROGRAMS
+from tests.support.permissions import CONFINED, needs_modes
 
 
 def port(box, root, *name):

@@ -9,12 +9,12 @@ from itertools import count
 import pytest
 
 from synapse_git.isolation.prepare import missing, prepared_state
-from tests.box import PROGRAMS
 from tests.faults.scale import LONG
 from tests.faults.test_killed_split import DIE_AT_A_STEP
 from tests.isolation.environment.test_environment import virtualenv
-from tests.permissions import CONFINED, needs_modes
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import PROGRAMS
+from tests.support.permissions import CONFINED, needs_modes
 
 INSTALLED = ("node_modules/dep/index.js", "node_modules/other/index.js", ".env")
 

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import PROGRAMS
 from tests.changes.recorded import numbered
 from tests.isolation.environment.test_environment import virtualenv
 from tests.isolation.prepare.test_prepare import add_submodule
 from tests.isolation.toolchains.test_package_managers import install_with_pnpm, poetry_virtualenv
-from tests.permissions import CONFINED, needs_modes
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import PROGRAMS
+from tests.support.permissions import CONFINED, needs_modes
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import pytest
 from synapse_git.base import processes
 from synapse_git.landing.destinations import network
 from tests.faults.scale import variants
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 @pytest.mark.parametrize("program", variants(["gh", "glab"], short=["gh"]))

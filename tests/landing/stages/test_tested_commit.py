@@ -7,9 +7,9 @@ import time
 import pytest
 
 from synapse_git.base import processes
-from tests.box import PROGRAMS
 from tests.isolation.environment.test_environment import virtualenv
-from tests.waiting import until
+from tests.support.box import PROGRAMS
+from tests.support.waiting import until
 
 
 def test_main_is_tested_alone_elsewhere_and_its_new_commits_are_named(project):

@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
 from synapse_git.repo import checkout
-from tests.box import Box, Result
 from tests.machine.git.layouts import FILES, Layout
 from tests.machine.git.oracle import Key, Oracle, Touched
+from tests.support.box import Box, Result
 
 AGENTS = ("ana", "bob", "cay")
 PLACES = ("main", "side")

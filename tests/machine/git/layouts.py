@@ -6,8 +6,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.box import Box
-from tests.hooking import act
+from tests.support.box import Box
+from tests.support.hooking import act
 
 FILES = ("f/a", "f/b", "g/c", 'g/"d\n é', "top")
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from synapse_git.client import hub_client
-from tests.box import Box
+from tests.support.box import Box
 
 
 class Touched(NamedTuple):

@@ -13,11 +13,11 @@ from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import rule, run_state_machine_as_test
 
-from tests.box import Box
 from tests.faults.scale import times, variants
 from tests.machine.git.checkouts import PLACES, Actor, Checkouts, actors, refused
 from tests.machine.git.layouts import FILES, LAYOUTS
 from tests.machine.git.oracle import Touched
+from tests.support.box import Box
 
 EXAMPLES, STEPS = times(2, 60), times(12, 30)
 

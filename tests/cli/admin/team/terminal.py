@@ -5,7 +5,7 @@ import pty
 import subprocess
 from contextlib import suppress
 
-from tests.box import PROGRAMS, Result
+from tests.support.box import PROGRAMS, Result
 
 
 def typed_into(box, arguments, answer, *, after=b""):

@@ -8,7 +8,7 @@ import pytest
 from tests.cli.admin.team.terminal import typed_into
 from tests.hub.team import network
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, edits_of, free_port, invite, join, pair
-from tests.waiting import until
+from tests.support.waiting import until
 
 INIT = ("team", "init", NAMESPACE, "--listen", "127.0.0.1:0")
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, invite, join, origin
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import re
 
 from tests.cli.admin.team.terminal import typed_into
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, invite, join, pair
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def leave(host, answer):

@@ -16,10 +16,10 @@ from synapse_git.agents import pending_calls
 from synapse_git.agents.pending_calls import PendingCall
 from synapse_git.base.constants import ALLOW_SECONDS
 from synapse_git.client.hook_protocol import ATTENDED
-from tests.box import PROGRAMS
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.box import PROGRAMS
+from tests.support.waiting import until
 
 RESET = "git reset -q --hard"
 

@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
-from tests.hooking import allowed, claim, refused
 from tests.simulated_agent import answers
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.programs import named
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.hooking import allowed, claim, refused
+from tests.support.waiting import until
 
 FREE = ""
 

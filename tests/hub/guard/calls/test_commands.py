@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from synapse_git.client import hub_client
-from tests.box import Box
 from tests.faults.scale import variants
-from tests.hooking import PAST, claim
 from tests.hub.guard.commanding import FREE, box, reads_advice, repo, unknown_reader  # noqa: F401
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until_files_are_newer
+from tests.support.box import Box
+from tests.support.hooking import PAST, claim
+from tests.support.waiting import until_files_are_newer
 
 __all__ = ["box", "repo"]
 

@@ -9,14 +9,14 @@ import pytest
 
 from synapse_git.agents.programs import PROGRAMS as CODING_AGENTS
 from synapse_git.cli.common.agent_setup import asking
-from tests.box import PROGRAMS, Box
 from tests.faults.scale import variants
-from tests.hooking import claim, refused
 from tests.hub.guard.calls.test_claude import held
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.programs import AGENT_PROGRAMS, EDIT_TOOLS, installed_as, named
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.box import PROGRAMS, Box
+from tests.support.hooking import claim, refused
+from tests.support.waiting import until
 
 FREE = ""
 

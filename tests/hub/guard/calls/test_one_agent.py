@@ -4,7 +4,7 @@ import pytest
 
 from synapse_git.client.hook_protocol import ATTENDED
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 PUT = 'put() { sed "s/^line $1\\$/$2/" text >new; mv new text; }; '
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
 from tests.faults import scale
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.support.box import Box
 
 FILES = [f"src/{name}.txt" for name in "abcd"]
 # Of each agent: a thousand of all three in the long form, by several seeds.

@@ -8,7 +8,7 @@ import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.waiting import until
 
 PATCH = "*** Begin Patch\n*** Update File: {}\n@@\n-a = 1\n+a = 2\n*** End Patch\n"
 

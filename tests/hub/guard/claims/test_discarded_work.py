@@ -3,7 +3,7 @@
 from synapse_git.client import hub_client
 from tests.hub.guard.commanding import box, repo, sh
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 __all__ = ["box", "repo"]
 

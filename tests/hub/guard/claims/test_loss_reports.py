@@ -4,10 +4,10 @@ import shutil
 
 import pytest
 
-from tests.box import PROGRAMS
 from tests.hub.watch.watching import lost
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.box import PROGRAMS
+from tests.support.waiting import until
 
 WORK = "a = 1\nprecious = 'work'\n"
 

@@ -5,7 +5,7 @@ import pytest
 from tests.hub.team.hosts import pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def claim(box, *options):

@@ -10,9 +10,9 @@ import pytest
 from synapse_git.base import constants
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout_ids
-from tests.box import Box
-from tests.hooking import PAST, allowed, claim, log, script
-from tests.waiting import until, until_housekeeping_has_run
+from tests.support.box import Box
+from tests.support.hooking import PAST, allowed, claim, log, script
+from tests.support.waiting import until, until_housekeeping_has_run
 
 SETTLED_S = 15.0
 

@@ -9,9 +9,9 @@ from typing import NamedTuple
 import pytest
 
 from synapse_hooks.git import install
-from tests.box import Box, Result
 from tests.faults.scale import variants
-from tests.hooking import GIT, claim
+from tests.support.box import Box, Result
+from tests.support.hooking import GIT, claim
 
 PAGE = Path(__file__).resolve().parents[4] / "docs/reference/git.md"
 FREE, HELD = "src/a.py", "src/b.py"

@@ -16,9 +16,9 @@ from synapse_git.base import repo_paths
 from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from tests.box import Box
 from tests.faults.scale import times, variants
-from tests.hooking import allowed, claim, refused
+from tests.support.box import Box
+from tests.support.hooking import allowed, claim, refused
 
 Entry = tuple[str, int]
 Tree = dict[bytes, Entry]

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from synapse_git.repo import checkout_ids
-from tests.box import Box
-from tests.hooking import act, allowed, claim, refused, script
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.hooking import act, allowed, claim, refused, script
+from tests.support.waiting import until
 
 WHY = {"SYNAPSE_OVERRIDE": "the build is red"}
 AWAY = {"SYNAPSE_HUB": "/nowhere/hub.sock"}

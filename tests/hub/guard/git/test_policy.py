@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
-from tests.hooking import act, allowed, claim, refused
+from tests.support.box import Box
+from tests.support.hooking import act, allowed, claim, refused
 
 AWAY = {"SYNAPSE_HUB": "/nowhere/hub.sock"}
 

@@ -10,7 +10,7 @@ import pytest
 from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.refusal_text import Refused
 from synapse_hub.guard.work.git_operation import Operation
-from tests.box import Box
+from tests.support.box import Box
 
 FREE = ["free", "many/free"]
 COMMIT = Operation("commit", "", "git commit …")

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.box import Box
 from tests.faults.scale import variants
-from tests.hooking import GIT, act, allowed, claim, refused, script
+from tests.support.box import Box
+from tests.support.hooking import GIT, act, allowed, claim, refused, script
 
 
 def _sparse(box: Box, *options: str) -> None:

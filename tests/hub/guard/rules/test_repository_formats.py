@@ -13,10 +13,10 @@ from synapse_git.repo import checkout, refs
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.checkouts.head_moves import HeadMoves
 from synapse_hub.guard.work import git_operation
-from tests.box import Box
-from tests.hooking import GIT, picture, since
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.box import Box
+from tests.support.hooking import GIT, picture, since
+from tests.support.waiting import until
 
 FORMATS = {
     "traditional": (2, 39),

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.hooking import PAST
 from tests.hub.guard.commanding import FREE, box, reads_advice, repo, sh, unknown_reader, verdicts, way  # noqa: F401
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.hooking import PAST
 
 __all__ = ["box", "repo"]
 

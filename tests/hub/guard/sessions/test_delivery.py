@@ -15,7 +15,7 @@ from synapse_git.agents.comments import Comment, Unread
 from synapse_git.base import files, processes
 from synapse_hooks.agents import configuration
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 NEWS = ("has undone", "Others work in this checkout", "a short message", "a long message", "a comment")
 

@@ -13,7 +13,7 @@ from synapse_git.history.storage.store import Store
 from synapse_hub.guard.dialects import DIALECTS
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def turn_starts(box, repo, name):

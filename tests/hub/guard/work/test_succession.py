@@ -14,7 +14,7 @@ from synapse_git.agents.running_calls import RunningCall
 from synapse_git.client import hub_client
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
-from tests.waiting import until
+from tests.support.waiting import until
 
 COMMIT_ALL = "git add -A && git commit -qm all"
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 FILE = "src/long.py"
 COMMITTED = "".join(f"line({number})\n" for number in range(1, 13))

@@ -6,9 +6,9 @@ import httpx
 import pytest
 
 from synapse_git.client import hub_client
-from tests.live_terminal import live_view
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.live_terminal import live_view
+from tests.support.waiting import until
 
 BILL = "from cart import total\n\nprint(total(1))\n"
 

@@ -7,7 +7,7 @@ import pytest
 
 from synapse_git.client import hub_client
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
 

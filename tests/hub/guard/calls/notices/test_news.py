@@ -10,7 +10,7 @@ from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.calls.notices import changed_files
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
 COMMIT = "synapse-git commit -m MESSAGE"

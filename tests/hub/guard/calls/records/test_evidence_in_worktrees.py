@@ -3,7 +3,7 @@
 import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.waiting import until
+from tests.support.waiting import until
 
 LINE = "page = site.render(name, lang, theme)"
 APPEND = f"python3 - <<'PY'\nopen('src/a.py', 'a').write('{LINE}\\n')\nPY"

@@ -13,7 +13,7 @@ from tests.history.in_process import store_of
 from tests.hub.watch.watching import owners
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess, StraightToHub
-from tests.waiting import until, until_files_are_newer
+from tests.support.waiting import until, until_files_are_newer
 
 PERSON = [""]
 TEAMMATES = [{"id": "t1", "type": "teammate", "status": "running"}]

@@ -5,8 +5,8 @@ A member must behave like a lone machine, so the tests stay as they are. ``pytes
 
 from itertools import count
 
-from tests.box import Box
 from tests.faults.scale import LONG
+from tests.support.box import Box
 
 _ALWAYS = (
     "tests/changes/test_with_agents.py",

@@ -27,8 +27,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import checkout
-from tests.box import Box
+from tests.support import checkout
+from tests.support.box import Box
 
 RELEASES = (
     "1143730",
@@ -52,7 +52,7 @@ RELEASES = (
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
-_CHECKOUT = Path(__file__).parent.parent
+_CHECKOUT = Path(__file__).parents[2]
 # Earlier releases import these. The test dependencies include them where wheels exist.
 _FORMER_DEPENDENCIES = ("immutables", "http_message_signatures")
 _SCRIPT = "#!{python}\nimport sys\nfrom synapse_git.__main__ import main\nsys.exit(main())\n"

@@ -14,7 +14,7 @@ import pytest
 
 from synapse_git.base.errors import SynapseError
 from synapse_hooks.git import install
-from tests.box import Box, Result, called
+from tests.support.box import Box, Result, called
 
 GIT = tuple(map(int, subprocess.check_output(["git", "version"], text=True).split()[2].split(".")[:2]))
 """The version of Git that the tests run with."""

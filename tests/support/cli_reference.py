@@ -1,4 +1,4 @@
-"""``docs/reference/cli.md``, made from the commands themselves. ``python -m tests.cli_reference`` writes it."""
+"""``docs/reference/cli.md``, made from the commands themselves. ``python -m tests.support.cli_reference`` writes it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import click
 from synapse_git.cli.app import HIDDEN, SECTIONS, commands, program
 from synapse_git.cli.common.command import EVERYWHERE
 
-PAGE = Path(__file__).resolve().parent.parent / "docs/reference/cli.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
 
 _HEAD = """# Command line
 

@@ -10,7 +10,7 @@ import tempfile
 from importlib.util import cache_from_source
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def copy(source: Path, target: Path, *pathspecs: str, with_bytecode: bool = False) -> Path:

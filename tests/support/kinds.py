@@ -14,7 +14,7 @@ import pytest
 
 from tests.faults.scale import LONG
 
-SLOW_LIST = Path(__file__).with_name("slow_tests.txt")
+SLOW_LIST = Path(__file__).parents[1] / "slow_tests.txt"
 
 
 def add_options(parser):

@@ -1,6 +1,6 @@
 """Stand-ins for ``systemctl`` and ``loginctl``. Both write their arguments to ``~/asked``."""
 
-from tests.box import Box
+from tests.support.box import Box
 
 _LOGINCTL = """#!/bin/sh
 echo "$*" >> "$HOME/asked"

@@ -1,4 +1,4 @@
-"""``python -m tests.recording``: play ``synapse-git demo`` in a terminal, and draw it as ``docs/demo.svg``.
+"""``python -m tests.support.recording``: play ``synapse-git demo`` in a terminal, and draw it as ``docs/demo.svg``.
 
 The picture follows the reader's light or dark colours.
 """
@@ -13,7 +13,7 @@ from pathlib import Path
 
 from rich.text import Text
 
-PICTURE = Path(__file__).parent.parent / "docs/demo.svg"
+PICTURE = Path(__file__).parents[2] / "docs/demo.svg"
 _LINE, _LETTER, _MARGIN = 19, 8.43, 18
 _STYLE = """
 svg { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, "DejaVu Sans Mono", monospace; }

@@ -18,8 +18,8 @@ from synapse_hub.core.commands import (
     TakeClaim,
 )
 from synapse_hub.core.state import State
-from tests.box import Box
 from tests.hub.services import FakeClock, running
+from tests.support.box import Box
 
 # Minutes ago, who, what, and with which files.
 DAY = """

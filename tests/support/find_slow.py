@@ -1,6 +1,6 @@
 """Rewrite ``slow_tests.txt`` from the times of a whole run, so that the others take a given share of it.
 
-./install.sh --test --all --junitxml times.xml && python -m tests.find_slow times.xml 0.27
+./install.sh --test --all --junitxml times.xml && python -m tests.support.find_slow times.xml 0.27
 
 A test that reuses what a slow one computed looks quick. Find it with ``--durations``, and add it by hand.
 """
@@ -9,9 +9,9 @@ import sys
 import xml.etree.ElementTree as ET
 from collections import defaultdict
 
-from tests.kinds import SLOW_LIST, function_of
+from tests.support.kinds import SLOW_LIST, function_of
 
-_HEADING = "# The test functions that the usual run leaves out. `python -m tests.find_slow` writes this file.\n"
+_HEADING = "# The test functions that the usual run leaves out. `python -m tests.support.find_slow` writes this file.\n"
 
 
 def times_by_function(report):

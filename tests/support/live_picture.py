@@ -1,13 +1,13 @@
-"""``python -m tests.live_picture``: run ``status --watch`` in a terminal, and draw it as ``docs/live.svg``."""
+"""``python -m tests.support.live_picture``: run ``status --watch`` in a terminal, and draw it as ``docs/live.svg``."""
 
 from __future__ import annotations
 
 import tempfile
 from pathlib import Path
 
-from tests import recording, shop
-from tests.box import Box
-from tests.live_terminal import live_view
+from tests.support import recording, shop
+from tests.support.box import Box
+from tests.support.live_terminal import live_view
 
 PICTURE = recording.PICTURE.with_name("live.svg")
 _HOME = "\x1b[H"

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from tests.box import Box
+from tests.support.box import Box
 
 T = TypeVar("T")
 _FIRST_PAUSE_S = 0.001

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.box import Box
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import Box
 
 CART = '''"""The shopping cart."""
 
