@@ -82,7 +82,7 @@ def _refresh_repository(root: str, common_dir: str, env: Mapping[str, str]) -> N
     if any(map(_is_old, paths)):
         # The first release refused plumbing everywhere. An update that nobody asked for must not refuse less.
         strict = hook_files.read(f"{common_dir}/hooks/{hook_files.STRICT}") is not None
-        if install.install(root, env, strict=strict)["changed"]:
+        if install.install(root, env, strict=strict, keep_unused=True)["changed"]:
             _say(f"updated the hooks of {root}")
 
 

@@ -124,10 +124,12 @@ def _scripts_of(hooks_dir: str) -> str:
     return os.path.dirname(hooks_dir) if os.path.isfile(hooks_dir + "/h") else hooks_dir
 
 
-def install(cwd: str, env: Mapping[str, str], *, strict: bool = False) -> dict[str, Any]:
+def install(cwd: str, env: Mapping[str, str], *, strict: bool = False, keep_unused: bool = False) -> dict[str, Any]:
     """Guard the repository around ``cwd`` in all its worktrees; what was done, as a JSON document.
 
     ``strict``: plumbing is refused as well; a guard that is strict stays so.
+    ``keep_unused``: update the hooks that only an earlier release needed, instead of deleting them. A running Git
+    command fails if a hook disappears just after Git has found it.
     The document has ``mode`` (`Repository.mode`), ``hooks_dir``, ``written`` (files), ``chained`` (hooks of others),
     ``changed``, ``strict``, ``silenced`` (what ``core.hooksPath`` names if that is no directory, such as /dev/null),
     ``stranded`` (hooks of others that stay in a directory of ours where Git no longer looks).
@@ -150,6 +152,8 @@ def install(cwd: str, env: Mapping[str, str], *, strict: bool = False) -> dict[s
             written += _put_beside(repository, (*beside, *repository.hooks_of_other_sides()))
         else:
             stranded = [] if including else _remove_stand_ins(repository, repository.hooks_dir)
+            if keep_unused:
+                names += tuple(hook.name for hook in repository.hooks() if hook_files.read(hook.path))
             written += _put_beside(repository, names)
             written += _configure(repository)
         written += [config for config in own_files if config not in including and repository.exclude(config)]

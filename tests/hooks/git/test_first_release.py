@@ -12,6 +12,7 @@ import pytest
 from synapse_hooks import launch
 from tests.support.box import Box
 from tests.support.hooking import act, allowed, claim, log, refused, script
+from tests.support.waiting import until
 
 # What its hooks ran, and what followed from the exit status.
 _ASK = f"""#!/bin/sh
@@ -77,6 +78,17 @@ def test_the_hook_that_they_ran_next_still_runs(box: Box, old: Path, vetoes: boo
     # One push only: the hub replaces such hooks once one of them has asked.
     assert bool(box.git("push", "-q", "../there.git", "main", agent="ana").code) == vetoes
     assert log(box) == ["../there.git refs/heads/main"]
+
+
+def test_the_automatic_update_deletes_no_hook_that_git_may_be_about_to_run(box, old):
+    box.write("src/b.py")
+    refused(box.git("commit", "-qam", "x", agent="ana"), "src/b.py")
+    hooks = [old / ".git/hooks" / name for name in _HOOKS]
+    until(lambda: all("synapse-git hook 2" in hook.read_text() for hook in hooks), 60)
+    refused(box.git("commit", "-qam", "x", agent="ana"), "src/b.py")
+    allowed(box.git("commit", "-qam", "x", agent="bob"))
+    act(box, "install")
+    assert not (old / ".git/hooks/pre-commit").exists()
 
 
 def test_installing_replaces_them(box: Box, old: Path) -> None:
