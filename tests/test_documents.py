@@ -51,7 +51,7 @@ from synapse_hub.team.outline_board import Report
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import Host, free_port, join, origin
-from tests.support import cli_reference, kinds, systemd
+from tests.support import cli_reference, kinds, recording, systemd, undo_picture
 from tests.support.box import Box
 from tests.support.releases import RELEASES
 from tests.support.waiting import until
@@ -160,8 +160,6 @@ def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     """Typed into one shell, one after the other, the commands print what the page shows."""
     steps = _steps(page)
     (box.home / "synapse-git").symlink_to(ROOT)  # the reader's clone
-    if page.name == "README.md":
-        box.cwd = box.init()
     if page.name == "tutorial.md":  # a new user has a coding agent, but no hub yet
         (box.home / ".claude").mkdir()
     else:
@@ -173,6 +171,25 @@ def test_the_sessions_in_a_page_run_as_printed(page: Path, box: Box) -> None:
     assert len(printed) == len(steps) + 1
     for (command, expected), actual in zip(steps, printed, strict=False):
         assert _matches(expected, actual), f"$ {command}\n{actual}\nis not what the page shows:\n" + "\n".join(expected)
+
+
+def test_the_readmes_example_leaves_alone_the_repository_in_which_it_is_pasted(box):
+    box.cwd = box.init()
+    box.write("src/a.py")
+
+    def files():
+        return {file: file.read_bytes() for file in box.cwd.rglob("*") if file.is_file()}
+
+    before = files()
+    pasted = "\n".join(command for command, _ in _steps(ROOT / "README.md"))
+    assert "SCOPE_CONFLICT" in box.run("bash", "-c", pasted, env={"TMPDIR": str(box.home)}).err
+    assert files() == before
+
+
+def test_the_readmes_picture_of_an_undo_is_current(box):
+    drawn = recording.draw("\n".join(undo_picture.play(box)))
+    undo_id = re.compile(r"--undo \w+")
+    assert undo_id.sub("", drawn) == undo_id.sub("", undo_picture.PICTURE.read_text())
 
 
 def _play(sections: list[str], hosts: list[Host], real: dict[str, str]) -> list[int]:

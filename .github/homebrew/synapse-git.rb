@@ -1,6 +1,6 @@
 # The release workflow fills in VERSION and SHA256 and puts this into the tap.
 class SynapseGit < Formula
-  desc "Several coding agents and you in one Git repository, without trampling"
+  desc "Safety net for coding agents in Git: undo their turns, keep your edits"
   homepage "https://pypi.org/project/synapse-git/"
   url "https://files.pythonhosted.org/packages/source/s/synapse-git/synapse_git-VERSION.tar.gz"
   sha256 "SHA256"
