@@ -186,4 +186,8 @@ def _files(summary: TurnSummary) -> str:
         names += map(repo_paths.show, part.not_kept)
         names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)
         names += (f"{repo_paths.show(path)} (uncertain)" for path in part.uncertain if not part.patch_counts[path])
-    return next(few for most in (3, 2, 1) if len(few := texts.few(names, most)) <= _FILES_WIDTH or most == 1)
+    for most in (3, 2):
+        listed = texts.few(names, most)
+        if len(listed) <= _FILES_WIDTH:
+            return listed
+    return texts.few(names, 1)

@@ -116,7 +116,8 @@ class ChangeChecks:
         owners = kept_out(staged.work)
         others = [*owners]
         problem, remarks, unchecked = self._guard.claims.judge_change(change, staged.giving_way)
-        is_conflict = (problem and not unchecked) or any(owner.kind == "agent" for owner in owners.values())
+        takes_agents_work = any(owner.kind == "agent" for owner in owners.values())
+        is_conflict = takes_agents_work or (problem and not unchecked)
         if staged.revert and not is_conflict:
             raise Objection(staged.revert)
         if not is_conflict and not reason and self.has_tool_hooks(change.author):
