@@ -1,4 +1,4 @@
-"""The program ``synapse-git``: which commands there are, and how whatever goes wrong ends.
+"""The program ``synapse-git``: how commands are loaded and explained, and how whatever goes wrong ends.
 
 Exit statuses: 0 done, 1 refused, 2 wrong usage, 3 no hub, 4 no usable checkout, 70 a bug (whose log is named),
 74 the answer could not be written, 130 interrupted.
@@ -11,6 +11,7 @@ import io
 import os
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 import click
 
@@ -18,91 +19,60 @@ from synapse_git import __version__
 from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, texts
 from synapse_git.base.errors import EXIT_BUG, EXIT_OUTPUT, Refused, SynapseError, UsageError
-from synapse_git.cli.common import output
+from synapse_git.cli.common import catalog, output
+from synapse_git.cli.common.catalog import SECTIONS
 from synapse_git.cli.common.command import EVERYWHERE, Group, command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.repo import git
 
+if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
+
 COMPLETE = "_SYNAPSE_GIT_COMPLETE"
 """In it shells ask what a command line may go on with."""
 _INTERRUPTED = 130
-
-SECTIONS = {
-    "Set up": ("setup", "install", "agents", "doctor", "uninstall"),
-    "Claim and share": ("claim", "release", "team"),
-    "Review": ("status", "diff", "turns", "seen", "log", "web"),
-    "Keep or undo": ("comment", "commit", "undo", "recover", "adopt", "allow"),
-    "Test and branch": ("new", "alone", "split", "prepare", "port", "land", "tidy", "conflicts"),
-    "Manage claims": ("check", "renew", "handoff", "update", "checkpoint", "heartbeat", "with"),
-    "Messages": ("send", "inbox"),
-    "Agents": ("session", "names", "statusline", "mcp"),
-    "Hub": ("hub",),
-    "Other": ("demo", "completion", "help"),
-}
-"""What `help --all` lists, in its order; `help` lists the first `_EVERY_DAY` sections."""
-_EVERY_DAY = 5
 _NAME_WIDTH = 9
-HIDDEN = ("show", "ack", "note", "resource", "watch", "quarantine")
-"""Earlier names, which go on working."""
-
-_PACKAGES = {
-    "admin": ("agents", "demo", "doctor", "hub", "install", "setup", "team", "uninstall"),
-    "claims": ("mcp",),
-    "log": ("watch",),
-    "review": ("adopt", "allow", "comment", "commit", "diff", "quarantine", "recover", "seen", "turns", "undo"),
-    "status": ("statusline",),
-    "worktrees": ("alone", "conflicts", "land", "new", "port", "prepare", "split", "tidy"),
-}
-"""The commands that have a module of their own name, by package."""
-
-_MODULES = {
-    **dict.fromkeys(("claim", "check", "with"), "claims.take"),
-    **dict.fromkeys(("release", "renew", "handoff", "update", "checkpoint", "heartbeat"), "claims.manage"),
-    **dict.fromkeys(("status", "show", "web"), "status.command"),
-    **dict.fromkeys(("send", "inbox", "ack", "note", "resource"), "claims.messages"),
-    **dict.fromkeys(("session", "names"), "claims.names"),
-    "log": "log.command",
-    **dict.fromkeys(("help", "completion"), "app"),
-}
-"""The modules of all other commands."""
-
-
-def _module_of(name: str) -> str:
-    for package, names in _PACKAGES.items():
-        if name in names:
-            return f"synapse_git.cli.{package}.{name}"
-    return f"synapse_git.cli.{_MODULES[name]}"
 
 
 class Program(click.Group):
     """All commands. A module is loaded when one of its commands is needed: loading all takes longer than a claim."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's
-        return [name for names in SECTIONS.values() for name in names]
+        return list(catalog.VISIBLE)
 
     def manual(self) -> str:
         """The page for `man`."""
         return _manual(click.Context(self, info_name="synapse-git", **self.context_settings))
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        known = (*self.list_commands(ctx), *HIDDEN)
-        if cmd_name in known:
-            module = importlib.import_module(_module_of(cmd_name))
+        if listing := catalog.ALL.get(cmd_name):
+            module = importlib.import_module(f"synapse_git.cli.{listing.module}")
             found: click.Command = getattr(module, f"{cmd_name}_" if cmd_name in ("help", "with") else cmd_name)
             return found
         if not ctx.resilient_parsing and not cmd_name.startswith("-"):
             from difflib import get_close_matches
 
-            near = get_close_matches(cmd_name, known, 1)
+            near = get_close_matches(cmd_name, catalog.ALL, 1)
             ctx.fail(f"there is no command {cmd_name!r}." + (f" Did you mean: synapse-git {near[0]}" if near else ""))
         return None
 
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for title, names in [*SECTIONS.items()][:_EVERY_DAY]:
-            commands = [(name.ljust(_NAME_WIDTH), self.get_command(ctx, name)) for name in names]
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002 - click's
+        for title, section in [*SECTIONS.items()][: catalog.EVERY_DAY]:
+            rows = [(name.ljust(_NAME_WIDTH), listing.summary) for name, listing in section.items()]
             with formatter.section(title):
-                formatter.write_dl([(name, command.get_short_help_str(100)) for name, command in commands if command])
+                formatter.write_dl(rows)
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Complete the name of a command or an option. click's own method would load each command."""
+        from click.shell_completion import CompletionItem
+
+        items = []
+        for name, listing in catalog.VISIBLE.items():
+            if name.startswith(incomplete):
+                shortened = click.Command(name, help=listing.summary).get_short_help_str()
+                items.append(CompletionItem(name, help=shortened))
+        return items + click.Command.shell_complete(self, ctx, incomplete)
 
 
 @click.group(

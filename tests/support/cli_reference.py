@@ -9,7 +9,8 @@ from pathlib import Path
 
 import click
 
-from synapse_git.cli.app import HIDDEN, SECTIONS, commands, program
+from synapse_git.cli.app import commands, program
+from synapse_git.cli.common.catalog import HIDDEN, SECTIONS
 from synapse_git.cli.common.command import EVERYWHERE
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"

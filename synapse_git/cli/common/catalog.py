@@ -1,0 +1,96 @@
+"""The table of commands. It lets `--help` and shell completion list them without importing any."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Listing(NamedTuple):
+    """``module``: below `synapse_git.cli`. ``summary``: the first sentence of the command's help."""
+
+    module: str
+    summary: str = ""
+
+
+SECTIONS = {
+    "Set up": {
+        "setup": Listing("admin.setup", "Protect every repository in which your coding agents work."),
+        "install": Listing("admin.install", "Set up the Git hooks of this repository."),
+        "agents": Listing("admin.agents", "Manage the hooks in your coding agents."),
+        "doctor": Listing("admin.doctor", "Check the installation, and suggest fixes."),
+        "uninstall": Listing("admin.uninstall", "Remove the guard from this repository, or from all of them."),
+    },
+    "Claim and share": {
+        "claim": Listing("claims.take", "Claim files or directories before you edit them."),
+        "release": Listing("claims.manage", "Release your claims."),
+        "team": Listing("admin.team", "Hear of conflicts with your colleagues' work, and share claims."),
+    },
+    "Review": {
+        "status": Listing("status.command", "Show what needs you, and the agents' work in each worktree."),
+        "diff": Listing("review.diff", "Show uncommitted changes, grouped by writer."),
+        "turns": Listing("review.turns", "List agents' turns: each prompt and what it changed."),
+        "seen": Listing("review.seen", "Mark finished turns and warnings as seen."),
+        "log": Listing("log.command", "Show recent activity in this repository."),
+        "web": Listing("status.command", "Show the agents' turns and diffs in your browser."),
+    },
+    "Keep or undo": {
+        "comment": Listing("review.comment", "Send a comment on a line to the agent that wrote it."),
+        "commit": Listing("review.commit", "Commit one writer's changes, and leave the rest uncommitted."),
+        "undo": Listing("review.undo", "Take back one writer's changes, and keep the rest."),
+        "recover": Listing("review.recover", "Restore lost uncommitted work."),
+        "adopt": Listing("review.adopt", "Reassign uncommitted lines to yourself or another writer."),
+        "allow": Listing("review.allow", "Approve an agent's blocked command, once."),
+    },
+    "Test and branch": {
+        "new": Listing("worktrees.new", "Start a branch in a worktree of its own, ready to run."),
+        "alone": Listing("worktrees.alone", "Run a command on HEAD plus only your changes."),
+        "split": Listing("worktrees.split", "Move your changes to a new branch in its own worktree."),
+        "prepare": Listing("worktrees.prepare", "Copy dependencies, .env and submodules into a worktree."),
+        "port": Listing("worktrees.port", "Print a port number reserved for this worktree."),
+        "land": Listing("worktrees.land", "Test a branch with main, then merge it or open a pull request."),
+        "tidy": Listing("worktrees.tidy", "Remove merged worktrees and their branches."),
+        "conflicts": Listing("worktrees.conflicts", "Show which worktrees and branches would conflict in a merge."),
+    },
+    "Manage claims": {
+        "check": Listing("claims.take", "Check whether you may edit these paths."),
+        "renew": Listing("claims.manage", "Extend a claim."),
+        "handoff": Listing("claims.manage", "Give a claim to another agent."),
+        "update": Listing("claims.manage", "Set a task's status or note."),
+        "checkpoint": Listing("claims.manage", "Save a note for whoever takes this over."),
+        "heartbeat": Listing("claims.manage", "Extend all your claims."),
+        "with": Listing("claims.take", "Run a command while holding the lock NAME."),
+    },
+    "Messages": {
+        "send": Listing("claims.messages", "Send a message to another agent, or to everyone."),
+        "inbox": Listing("claims.messages", "Show the messages that you have not read."),
+    },
+    "Agents": {
+        "session": Listing("claims.names", "Reserve an agent name for one process."),
+        "names": Listing("claims.names", "List and reclaim agent names."),
+        "statusline": Listing("status.statusline", "Print a few words for a status bar: who is at work here, and how much needs you."),
+        "mcp": Listing("claims.mcp", "Serve claims and messages as MCP tools, for agents that have no hooks."),
+    },
+    "Hub": {
+        "hub": Listing("admin.hub", "Manage the hub, the background process that grants claims."),
+    },
+    "Other": {
+        "demo": Listing("admin.demo", "See it work in a scratch repository."),
+        "completion": Listing("app", "Print a shell completion script."),
+        "help": Listing("app", "Explain a command, or list all of them."),
+    },
+}
+"""What `help --all` lists, in its order; `help` lists the first `EVERY_DAY` sections."""
+EVERY_DAY = 5
+
+HIDDEN = {
+    "show": Listing("status.command"),
+    "ack": Listing("claims.messages"),
+    "note": Listing("claims.messages"),
+    "resource": Listing("claims.messages"),
+    "watch": Listing("log.watch"),
+    "quarantine": Listing("review.quarantine"),
+}
+"""Earlier names, which go on working."""
+
+VISIBLE = {name: listing for section in SECTIONS.values() for name, listing in section.items()}
+ALL = VISIBLE | HIDDEN

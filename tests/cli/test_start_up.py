@@ -1,0 +1,42 @@
+"""What a command loads and starts, which is most of its time. Nothing here is timed."""
+
+import sys
+
+import click
+import pytest
+
+from synapse_git.cli.app import COMPLETE, program
+from synapse_git.cli.common import catalog
+
+
+def imported(box, *words, env=None):
+    """The modules that a process has loaded when the command ends."""
+    script = (
+        "import os, sys; from synapse_git.cli import app\n"
+        "app.main(sys.argv, os.environ); print('\\n', *sys.modules, file=sys.stderr)"
+    )
+    ended = box.run(sys.executable, "-c", script, *words, env=env)
+    assert ended.code == 0, ended.text
+    return set(ended.err.splitlines()[-1].split())
+
+
+def test_listing_the_commands_imports_none_of_them(box):
+    needed = imported(box, "--version")
+    completing = {COMPLETE: "zsh_complete", "COMP_WORDS": "synapse-git ", "COMP_CWORD": "1"}
+    for words, env in ((["--help"], {}), (["help"], {}), (["stauts"], {}), ([], completing)):
+        packages = {name.partition(".")[0] for name in imported(box, *words, env=env) - needed}
+        assert packages - sys.stdlib_module_names <= {"click"}, words
+    assert not needed & {"msgspec", "sqlite3", "synapse_hub", "synapse_hooks", "synapse_git.history"}
+
+
+def test_the_catalog_has_each_commands_own_summary():
+    ctx = click.Context(program, **program.context_settings)
+    for name, listing in catalog.VISIBLE.items():
+        assert listing.summary == program.get_command(ctx, name).get_short_help_str(100)
+
+
+@pytest.mark.parametrize("typed", ["", "co", "--", "sho"])
+def test_completion_offers_what_click_finds_by_loading_the_commands(typed):
+    ctx = click.Context(program, **program.context_settings)
+    expected = [(item.value, item.help) for item in click.Group.shell_complete(program, ctx, typed)]
+    assert [(item.value, item.help) for item in program.shell_complete(ctx, typed)] == expected
