@@ -79,7 +79,10 @@ class Calls:
         full = tree.full(reading.path)
         calls, jobs = self.open(), [running.job for running in self._jobs]
         worktree = Worktree(root, files.written_at(f"{root}/.git") if os.path.isfile(f"{root}/.git") else 0.0)
-        has_distant_calls = any(not worktree.is_in(call.scope) for call in (*calls, *(job.call for job in jobs)))
+        # An edit needs no scope: it writes only the files that it names.
+        scopes = [call.scope for call in calls if call.reason != file_writers.EDIT]
+        scopes += [job.call.scope for job in jobs]
+        has_distant_calls = not all(map(worktree.is_in, scopes))
         # Only calls of other worktrees need this, and it reads the file's last copy.
         destructive = has_distant_calls and is_destructive(reading, self._store.blobs)
         tracked, at = reading.base is not None, reading.changed_at

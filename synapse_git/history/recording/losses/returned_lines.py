@@ -204,7 +204,7 @@ class Returns:
 
     def _stashed_under_old_name(self, draft: Draft) -> Iterator[Stored]:
         """Git applies a stash entry to a file that commits have renamed since."""
-        if not (draft.reading.base and draft.owned.lines):
+        if not (draft.reading.base and draft.owned.lines and self._stashed_and_gone):
             return
         in_head = [line.text for line in draft.owned.lines if not line.added_by]
         for stored, texts in self._stashed_and_gone:
