@@ -92,7 +92,11 @@ def stashed_files(here: Checkout, entry: str) -> list[str]:
     commit = git.commit_id(here.root, entry)
     if commit not in refs.stash(here.common_dir):
         return []
-    return listed_paths(here.root, "stash", "show", "--include-untracked", "--name-only", "-z", commit)
+    # --include-untracked fails if a file was removed from the index and then written again.
+    paths = set[str]()
+    for part in ("--no-include-untracked", "--only-untracked"):
+        paths.update(listed_paths(here.root, "stash", "show", part, "--name-only", "-z", commit))
+    return sorted(paths)
 
 
 def _after(scene: Scene, here: Checkout, step: Step, effect: Effect, state: State) -> list[State]:

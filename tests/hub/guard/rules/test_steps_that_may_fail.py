@@ -105,3 +105,8 @@ def test_a_branch_is_deleted_unasked_only_once_its_commits_are_safe(box, repo, k
     agent = SimulatedAgent.started(box)
     assert not agent.dry_run(f"{keeps} && git branch -D side").refusal
     assert "join them with &&" in agent.dry_run(f"{keeps}; git branch -D side").refusal
+
+
+def test_a_pop_is_checked_if_its_entry_has_a_file_both_as_tracked_and_as_untracked(box, agent):
+    box.done("sh", "-c", "git mv src/b.py src/moved.py; echo new >src/b.py; git stash -qu")
+    assert "the user's stash" in agent.dry_run("git stash pop && echo more >>src/b.py").refusal
