@@ -11,6 +11,7 @@ from synapse_git.base import layout, repo_paths, texts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, history_at
 from synapse_git.history.lines.writers import YOU
+from synapse_git.history.recovery.moments import command_for_copy, moment
 from synapse_git.history.storage import periods, selection
 from synapse_git.history.storage.store import FileSet
 from synapse_git.history.storage.versions import Version
@@ -60,22 +61,15 @@ def _replaced_lines(opened: Opened, reader: Reader) -> Section:
     lines = [f"Agents' edits replaced {reader.whose(YOU)} uncommitted lines, newest first:"]
     documents = []
     for one in found:
-        documents.append(document_of(one) | {"command": _command_for_copy(one)})
+        documents.append(document_of(one) | {"command": command_for_copy(one.full, one.copy, one.left)})
     for one in found[:_SHOWN_REPLACED]:
         lines.append(f"  {_both_times(one)}  {repo_paths.show(one.path)}{whence(opened.root, one)}")
-        lines.append(f"    To write {reader.whose(YOU)} version beside it: {_command_for_copy(one)}")
+        lines.append(
+            f"    To write {reader.whose(YOU)} version beside it: {command_for_copy(one.full, one.copy, one.left)}"
+        )
     if len(found) > _SHOWN_REPLACED:
         lines.append(f"  and {len(found) - _SHOWN_REPLACED} more: add --json")
     return Section("replaced", documents, lines)
-
-
-def _command_for_copy(version: Version) -> str:
-    """The time has milliseconds only if the next version is from the same second."""
-    at = moment(version.copy.at)
-    if version.left and int(version.left.at) == int(version.copy.at):
-        milliseconds = int(version.copy.at % 1 * 1000)
-        at += f".{max(milliseconds, 1):03}"  # .000 would name the whole second
-    return f"synapse-git recover {texts.shell(version.full)} --at {at} --beside"
 
 
 def list_lost(context: Context) -> None:
@@ -171,11 +165,6 @@ def _rows(found: Sequence[Version], root: str, *, lost: bool) -> list[str]:
 
 def _both_times(version: Version) -> str:
     return f"lost {moment(version.until)}  saved {moment(version.copy.at)}"
-
-
-def moment(instant: float) -> str:
-    then = time.localtime(instant)
-    return time.strftime("%H:%M:%S" if then[:3] == time.localtime()[:3] else "%Y-%m-%dT%H:%M:%S", then)
 
 
 def whence(root: str, version: Version) -> str:

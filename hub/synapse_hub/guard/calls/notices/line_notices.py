@@ -15,6 +15,7 @@ from synapse_git.history.lines.line_matching import fingerprint, is_significant,
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import Swap
 from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.recovery import moments
 from synapse_git.history.sharing import Shared
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo.checkout import Checkout
@@ -57,7 +58,7 @@ class LineNotices:
             rewritten = [*_replaced_by(agent, lines), *_rewritten_by_a_guess(recorder, entries, lines)]
             # An edit of an exclusive file is reported as one against its claim.
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
-                self._tell_rewritten(agent, here, path, rewritten, by_edit=entries[0].reason == EDIT)
+                self._tell_rewritten(agent, here, path, rewritten, entries)
         for owner, by_path in touched_up.items():
             self._tell_touched_up(here, agent, owner, by_path)
 
@@ -82,9 +83,12 @@ class LineNotices:
             notice = TouchedUp(here.root, owner, tuple(by_path), agent, tuple(new))
             self._notices.post(self._sessions.listener(owner), notice)
 
-    def _tell_rewritten(self, agent: str, here: Checkout, path: str, lines: Sequence[Line], *, by_edit: bool) -> None:
+    def _tell_rewritten(
+        self, agent: str, here: Checkout, path: str, lines: Sequence[Line], entries: Sequence[Entry]
+    ) -> None:
         """An edit tool has got that far only if the owner is idle. A script is not checked beforehand."""
         shown = repo_paths.show(path)
+        by_edit = entries[0].reason == EDIT
         for owner in other_live_agents(self._sessions, agent, (owner for line in lines for owner in line.added_by)):
             own = [line for line in lines if any(writer.may_be(owner) for writer in line.added_by)]
             keys = [f"{agent} rewrote {path} {_digest(line):x}" for line in own]
@@ -102,6 +106,11 @@ class LineNotices:
                 sentences.append("Unless the task needs that, put them back as they were.")
             if is_joined:
                 sentences.append(ONLY_TOGETHER)
+            first = entries[-1]
+            if not by_edit and first.before and first.before.blob:
+                full_path = self._work.checkout(here).recorder.tree.full(path)
+                command = moments.command_for_copy(full_path, first.before, first.after)
+                sentences.append(f"If you need the earlier text: {command}")
             self._notices.add(agent, " ".join(sentences))
 
     def _log(self, agent: str, owner: str, here: Checkout, path: str) -> None:

@@ -72,6 +72,16 @@ def test_a_command_that_rewords_another_agents_line_is_told_to_both(box, pair):
         assert "uncommitted lines" not in two.run("true").told
 
 
+def test_an_agent_whose_script_rewrote_anothers_line_can_get_the_earlier_text(repo, pair):
+    _, two = pair
+    earlier = (repo / "CHANGELOG.md").read_text()
+    told = two.run("perl -pi -e 's/ page/ form, too/' CHANGELOG.md").told
+
+    two.run(told.partition("If you need the earlier text: ")[2].splitlines()[0])
+
+    assert (repo / "CHANGELOG.md.recovered-1").read_text() == earlier
+
+
 def test_a_backup_may_be_put_back_while_it_has_all_lines_of_the_others(box, repo, pair):
     one, two = pair
     two.edit("CHANGELOG.md", "- old\n", "- Add a cart\n- old\n")
