@@ -12,7 +12,7 @@ from synapse_git.changes.dividing.cuts import Paths
 from synapse_git.changes.plumbing import file_merge, filters
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import FileVersions, Write
-from synapse_git.changes.undo import hunks, steps
+from synapse_git.changes.undo import hidden_content, hunks, steps
 from synapse_git.changes.undo.committed_files import CommittedFile
 from synapse_git.changes.undo.placing import UndoneFile
 from synapse_git.changes.undo.request import Left
@@ -63,6 +63,8 @@ class CommittedUndo:
             self._proposal.obstacles.append(Left(path, "failed", detail=detail))
             return None
         now, first = blobs[:2]
+        if is_filtered and hidden_content.read(self._work.tree, path) == blobs[-1].content:
+            now = Blob(now.mode, blobs[-1].content)  # Git's version lacks what the filter strips
         patches = list(zip(blobs[1::2], blobs[2::2], strict=True))
         old_path = _earlier_path(file)
         if not old_path:

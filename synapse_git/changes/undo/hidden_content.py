@@ -12,7 +12,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 def among(tree: WorkingTree, paths: Collection[str]) -> set[str]:
     """Those of ``paths`` that staging and checking out again would not give back. Raises: CheckoutError."""
-    contents = {path: _read(tree, path) for path in filters.with_clean_filter(tree.root, paths)}
+    contents = {path: read(tree, path) for path in filters.with_clean_filter(tree.root, paths)}
     present = {path: content for path, content in contents.items() if content is not None}
     if not present:
         return set()
@@ -23,7 +23,7 @@ def among(tree: WorkingTree, paths: Collection[str]) -> set[str]:
     return {path for path, content in present.items() if _with_lf(content) != _with_lf(again[path].content or b"")}
 
 
-def _read(tree: WorkingTree, path: str) -> bytes | None:
+def read(tree: WorkingTree, path: str) -> bytes | None:
     """None unless there is a readable regular file."""
     try:
         with open_file(tree.full(path)) as file:

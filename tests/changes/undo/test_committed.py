@@ -174,3 +174,14 @@ def test_a_second_undo_leaves_the_users_equal_line(box):
     for _ in range(2):
         undo(repo, force=True)
         assert repo.read("f") == numbered() + "again\n"
+
+
+def test_a_committed_file_with_content_that_its_filter_strips_is_undone_by_force(box):
+    repo = Recorded(box, {"f": numbered(), ".gitattributes": "f filter=strip\n"})
+    repo.git("config", "filter.strip.clean", "grep -v OUTPUT")
+    repo.begin_turn("ana")
+    repo.run("ana", "echo BAD >>f; echo OUTPUT >>f")
+    repo.run("ana", "git commit -qam turn")
+    assert [place.why for place in undo(repo).left] == ["filtered"]
+    undo(repo, force=True)
+    assert repo.read("f") == numbered()
