@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.repo import lfs
@@ -15,12 +16,21 @@ from synapse_git.repo import lfs
 
 def undoes_nothing(one: Reading, blobs: Blobs, reader: Reader) -> bool:
     """Does the file still have all that its recorded version had changed? False unless it is a text file in LFS."""
-    recorded = _recorded(one, blobs)
-    committed = _committed(one, reader) if recorded is not None else None
-    if recorded is None or committed is None:
+    versions = _versions(one, blobs, reader)
+    if versions is None:
         return False
-    base, old, new = map(_lines, (committed, recorded, one.raw or b""))
+    base, old, new = versions
     return not (old - base) - (new - base) and not (base - old) - (base - new)
+
+
+def keeps_some(reading: Reading, blobs: Blobs, reader: Reader) -> bool:
+    """Does a text file in LFS still have any of the changes of its recorded version?"""
+    versions = _versions(reading, blobs, reader)
+    if versions is None:
+        return False
+    base, old, new = versions
+    kept = ((old - base) & (new - base)) + ((base - old) & (base - new))
+    return any(map(is_significant, kept))
 
 
 def removes_added_lines(one: Reading, blobs: Blobs, reader: Reader) -> bool:
@@ -29,6 +39,15 @@ def removes_added_lines(one: Reading, blobs: Blobs, reader: Reader) -> bool:
     if recorded is None:
         return False
     return bool(_lines(recorded) - _lines(one.raw or b"") - _lines(_committed(one, reader) or b""))
+
+
+def _versions(reading: Reading, blobs: Blobs, reader: Reader) -> list[Counter[bytes]] | None:
+    """The lines of the committed, the recorded and the present version."""
+    recorded = _recorded(reading, blobs)
+    committed = _committed(reading, reader) if recorded is not None else None
+    if recorded is None or committed is None:
+        return None
+    return [_lines(committed), _lines(recorded), _lines(reading.raw or b"")]
 
 
 def _lines(content: bytes) -> Counter[bytes]:
