@@ -209,6 +209,7 @@ class Day:
             self.count("rate", "questions answered yes, needless")
             if not questions.had_other_stakes(self.oracle, act, self.facts):
                 self.count("rate", "questions answered yes, needless and with nothing else at stake")
+                self.count("needless question", questions.subject(act, self.facts))
                 self.note("    # the question was needless")
 
     def _note_outcome(self, act: Act) -> None:

@@ -156,6 +156,7 @@ class Facts:
     ``deleters``: who last deleted or moved each path of a worktree.
     ``replaced``: the marks that an agent's edit has replaced, and that were not its own.
     ``copied``: the marks that have been in two source files of one worktree.
+    ``copy_cutters``: all who have removed one of two copies of a mark.
     ``rejected``: the uncommitted marks that a person has removed, and not brought back.
     ``corrected``: for a mark of a person, the agent whose line it has replaced.
     ``enclosed``: the marks that a person has written between two uncommitted ones of an agent.
@@ -185,6 +186,7 @@ class Facts:
     deleters: dict[tuple[Path, str], Actor] = field(default_factory=dict)
     replaced: Marks = NONE
     copied: Marks = NONE
+    copy_cutters: dict[str, set[Actor]] = field(default_factory=dict)
     rejected: Marks = NONE
     corrected: dict[str, str] = field(default_factory=dict)
     enclosed: Marks = NONE

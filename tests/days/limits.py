@@ -13,6 +13,7 @@ from typing import NamedTuple
 from tests.days.worlds import World
 
 _SHARED_FILE = re.compile(r'"path": "(\S+)", "status": "(\w+)".*"others": \["')
+_HIDES = re.compile(r"Nothing was changed:.*\.txt: it has content that its clean filter keeps out", re.DOTALL)
 
 
 class Finding(NamedTuple):
@@ -44,9 +45,16 @@ def _diff_shows_a_whole_file(world: World, finding: Finding) -> bool:
     return False
 
 
+def _undo_keeps_hidden_content(world: World, finding: Finding) -> bool:
+    """The undo was refused for a file whose trailing blanks Git does not store."""
+    is_undone_too_little = finding.kind.startswith(("an undo did not restore", "an undo left", "an undo lacks"))
+    return "filter=trim" in world.attributes.rule and is_undone_too_little and bool(_HIDES.search(finding.said))
+
+
 LIMITS: dict[str, Limit] = {
     "a side whose base is not clear is compared with each (landing.md, Bases)": _base_is_not_clear,
     "a diff has all of a filtered or deleted file (changes.md, Filtered files; Limits)": _diff_shows_a_whole_file,
+    "undo needs --force for what a clean filter keeps out of Git (changes.md, undo)": _undo_keeps_hidden_content,
 }
 
 

@@ -14,6 +14,7 @@ from tests.days.oracle import Oracle
 from tests.days.snapshot import Worktree
 
 _SUBJECT = re.compile(r'"([^"]+)"')
+_SUBJECT_WIDTH = 30
 _MORE = re.compile(r" and (\d+) more")
 
 
@@ -65,6 +66,18 @@ def is_needless(oracle: Oracle, act: Act, given_up: Marks) -> bool:
     if before.branch != after.branch:
         touched |= uncommitted
     return all(marks.writer(mark) == act.actor.name for mark in touched)
+
+
+def subject(act: Act, facts: Facts) -> str:
+    """What a question was about, and in which circumstances. The summary groups needless questions by it."""
+    command, _, stakes = act.call.question.removeprefix("synapse-git: ").partition(" would ")
+    parts = [f"{command[:_SUBJECT_WIDTH]} would {stakes.partition(' ')[0]}"]
+    turn = facts.open_turns.get(act.actor)
+    if turn and turn.has_a_save:
+        parts.append("the person had saved in that turn")
+    if not act.succeeded:
+        parts.append("the call failed")
+    return "; ".join(parts)
 
 
 def had_other_stakes(oracle: Oracle, act: Act, facts: Facts) -> bool:

@@ -62,6 +62,7 @@ def summary(outcomes: Sequence[Outcome]) -> str:
     others = _with_days([outcome for outcome in outcomes if outcome.mix is not worlds.Mix.ORDINARY])
     counts = ordinary + others
     expected = {**worlds.ROWS, "theme": (), "step": STEPS, "form": (), "skipped": (), "property": (), "rate": ()}
+    expected["needless question"] = ()
     expected["limit"] = limits.LIMITS
     expected["exemption"] = [exemption.value for exemption in Exemption]
     lines = []

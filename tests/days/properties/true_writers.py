@@ -40,6 +40,7 @@ def watch(day: Day, act: Act) -> None:
     if act.kind is Kind.EDIT and act.root in act.before.worktrees and act.moved:
         day.facts.moved_by[act.actor] = day.facts.moved_by.get(act.actor, marks.NONE) | act.moved
     _note_adopted(day, act)
+    _note_cut_copies(day, act)
     if "--beside" not in act.command:
         day.facts.replaced -= act.added
     if act.kind is Kind.EDIT and act.added and isinstance(act.actor, Session):
@@ -132,6 +133,14 @@ def _note_adopted(day: Day, act: Act) -> None:
                 day.facts.makers[act.machine, change].add(act.actor)
 
 
+def _note_cut_copies(day: Day, act: Act) -> None:
+    """Record who has taken a mark out of one file while another file still has it."""
+    before, after = act.before.worktrees.get(act.root), act.after.worktrees.get(act.root)
+    if before and after and act.kind is not Kind.GIT:
+        for mark in (before.copies - after.copies) & after.marks:
+            day.facts.copy_cutters.setdefault(mark, set()).add(act.actor)
+
+
 def _note_unmarked(day: Day, actor: Actor, before: Worktree, after: Worktree) -> None:
     """Record an edit that marks do not show: of layout, or of blank and equal lines."""
     for path in before.differences(after):
@@ -198,6 +207,9 @@ def _is_a_copy(day: Day, worktree: Worktree, request: Request, change: str) -> b
     committed = day.oracle.files(worktree.head)
     present = map(marks.in_order, worktree.sources.values())
     if mark in marks.repeated(present) | marks.repeated(committed.values()):
+        return True
+    cutters = {name_of(day, actor) for actor in day.facts.copy_cutters.get(mark, ())}
+    if change.startswith("-") and cutters & request.names:
         return True
     movers = {name_of(day, actor) for actor in day.facts.movers(mark)}
     is_restored = any(mark in held and path in worktree.texts for path, held in committed.items())
