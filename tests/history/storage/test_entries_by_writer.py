@@ -2,6 +2,9 @@
 
 import random
 
+import msgspec
+
+from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.records import Entry
 from tests.history.in_process import store_of
@@ -29,3 +32,16 @@ def test_it_finds_every_entry_of_an_agent_and_its_subagents(box, repo):
             expected = [*filter(is_own, entries[50:550])]
             assert expected
             assert [*filter(is_own, (stored.entry for stored in store.entries_naming(name, 50, 550)))] == expected
+
+
+def test_an_entry_is_encoded_as_the_stored_indexes_read_it():
+    """`FIRST_SESSION` takes the first key `agents` for the writer's, so no field may come before that one."""
+    assert Entry.__struct_encode_fields__[:2] == ("at", "writer")
+    assert Writer.__struct_encode_fields__[0] == "agents"
+    entry = Entry(0.0, Writer(("ana/1",)), reason=EDIT, owners=frozenset({Writer(("ben",))}))
+    assert msgspec.msgpack.encode(entry).endswith(
+        b"\xa2at\xcb\0\0\0\0\0\0\0\0"
+        b"\xa6writer\x81\xa6agents\x91\xa5ana/1"
+        b"\xa6reason\xa7an edit"
+        b"\xa6owners\x91\x81\xa6agents\x91\xa3ben"
+    )
