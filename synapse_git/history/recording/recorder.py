@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from synapse_git.base import texts
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Cause
-from synapse_git.history.recording import entries, moved_files, shares
+from synapse_git.history.recording import entries, moved_files, settled_stamps, shares
 from synapse_git.history.recording.by_git import committed_touch_ups, parking
 from synapse_git.history.recording.by_git.git_moves import GitMoves
 from synapse_git.history.recording.by_git.merge_result import MergeResult
@@ -161,6 +161,8 @@ class Recorder:
         states = {path: self.store.file(self.id, path) for path in paths}
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
         readings = self._without_emptied(readings, cause_of)
+        if head == self.head:
+            readings = settled_stamps.store_unchanged(self.store, self.id, head, readings)
         if not (readings or is_scan or head != self.head):
             return
         merged = MergeResult.of(self.tree) if readings else None
