@@ -15,6 +15,7 @@ MEASURES = (
     "commit",
     "command",
     "agents",
+    "long_file",
     "load",
     "sessions",
     "core",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import re
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
@@ -42,8 +43,7 @@ class Hunk(NamedTuple):
 
 def split(content: bytes) -> list[bytes]:
     """The lines with their ends. As in Git, only a line feed ends one."""
-    *lines, last = content.split(b"\n")
-    return [line + b"\n" for line in lines] + ([last] if last else [])
+    return io.BytesIO(content).readlines()
 
 
 def without_end(line: bytes) -> bytes:

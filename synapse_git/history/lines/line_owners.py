@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import groupby, pairwise
+from itertools import groupby, pairwise, repeat
 from typing import NamedTuple
 
 import msgspec
@@ -73,7 +73,14 @@ class Written(NamedTuple):
 
 
 def from_head(texts: Iterable[bytes]) -> list[Line]:
-    return [Line(text) for text in texts]
+    return marked_like(Line(b""), texts)
+
+
+def marked_like(model: Line, texts: Iterable[bytes]) -> list[Line]:
+    """A line for each of ``texts``, with all other fields from ``model``."""
+    fields = zip(texts, *map(repeat, model[1:]), strict=False)
+    # Every edit builds all lines of its file, and the constructor of a named tuple takes twice as long as this.
+    return list(map(tuple.__new__, repeat(Line), fields))
 
 
 def current(lines: Iterable[Line]) -> list[bytes]:
@@ -83,7 +90,11 @@ def current(lines: Iterable[Line]) -> list[bytes]:
 
 def owners(lines: Iterable[Line]) -> Writers:
     """Everybody who has an uncommitted change in the file."""
-    return NOBODY.union(*{marks for line in lines for marks in (line.added_by, line.removed_by)})
+    found: set[Writer] = set()
+    for line in lines:
+        if line.added_by or line.removed_by:
+            found.update(line.added_by, line.removed_by)
+    return frozenset(found)
 
 
 def is_changed(line: Line) -> bool:
@@ -155,7 +166,8 @@ def write(
     ``hunks``: the exact places of the change, if they are known. Among equal lines a diff can only guess them.
     """
     may_realign = hunks is None
-    if hunks is None and any(_is_foreign(line, writer) for line in lines):
+    line_by_adders = {line.added_by: line for line in lines if line.added_by}
+    if hunks is None and any(_is_foreign(line, writer) for line in line_by_adders.values()):
         hunks = line_matching.reindenting_hunks(current(lines), texts)
         # Realigning uses a plain diff, which would mix up the indented lines again.
         may_realign = hunks is None or _restores_head(lines, texts)
@@ -216,7 +228,8 @@ def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
 
 def _live_bounds(lines: Sequence[Line]) -> list[int]:
     """The indexes of the lines that are in the file, between -1 and the length."""
-    return [-1, *(index for index, line in enumerate(lines) if not line.removed_by), len(lines)]
+    live = [index for index, line in enumerate(lines) if not line.removed_by]
+    return [-1, *live, len(lines)]
 
 
 def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
@@ -294,6 +307,8 @@ def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] =
         return marks - FRESH | (waiting.pop(0) if waiting else writers)
 
     def settled(line: Line) -> Line:
+        if not (line.added_by >= FRESH or line.removed_by >= FRESH):
+            return line
         if corrections and line.added_by >= FRESH:
             line = line._replace(corrects=corrections.get(fingerprint(line.text), line.corrects))
         added_by = owned(line.added_by, line.text, adders)

@@ -108,7 +108,8 @@ def draft(
         result.base[EXISTS] = int(bool(one.old.base))
         had = sum(hunk.size for hunk in file_owners.all_added(owned, old))
         result.overwritten = bool(replaced) or (had > 1 and sum(hunk.size for hunk in step.undone) >= had)
-    if one.base and one.base.mode == git_mode(one.mode) and line_owners.owners(step.owned.lines or ()):
+    has_mode_of_head = one.base and one.base.mode == git_mode(one.mode)
+    if step.owned.whole and has_mode_of_head and line_owners.owners(step.owned.lines or ()):
         result.owned = step.owned._replace(whole=NOBODY)  # a change of mode is gone
     head_moved = one.base_key != one.old.base
     became_comparable = step.owned.lines is None and new.texts is not None

@@ -33,15 +33,14 @@ class Copier:
     def _state(self, draft: Draft) -> FileState:
         one, writers = draft.reading, frozenset({draft.cause.writer})
         blob, stored = self._write_blobs(one, changed=draft.changed)
-        owned = file_owners.settle(draft.owned, writers, draft.returned)
-        if not owned.owners:
-            owned = owned._replace(whole=writers)
+        ownership = Ownership.of(file_owners.settle(draft.owned, writers, draft.returned))
+        if not ownership.owners:
+            ownership = replace(ownership, whole=writers)
         since = one.old.since if one.old else one.changed_at
         pending = "" if blob or not one.mode else one.pending or "refused"
         copy = _copy(one, blob)
         if one.ignored and selection.is_program(self._tree.full(one.path), one.mode):
             copy = replace(copy, program=True)
-        ownership = Ownership.of(owned)
         streak = _streak(one, copy)
         return FileState(copy, one.stamp, ownership, since, one.base_key, stored, one.ignored, pending, streak)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import groupby
+from operator import itemgetter
 from typing import NamedTuple
 
 import msgspec
@@ -20,6 +21,7 @@ from synapse_git.repo import lfs
 # Fingerprints of whole files begin with a NUL, which no text has. A deletion removes this one.
 EXISTS = b"\0exists"
 _DELETION = Undone(FRESH, removed=(EXISTS,))
+_WITHOUT_TEXT = itemgetter(slice(1, None))
 
 
 class Content(NamedTuple):
@@ -221,9 +223,10 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         if owned.lines is None:
             return cls(None, owned.whole, owned.removals)
         runs = []
-        for (added_by, removed_by, touch_up, corrects), group in groupby(owned.lines, lambda line: line[1:]):
-            texts = tuple(line.text for line in group)
-            runs.append(Run(len(texts), added_by, removed_by, texts if removed_by else (), touch_up, corrects))
+        for (added_by, removed_by, touch_up, corrects), group in groupby(owned.lines, _WITHOUT_TEXT):
+            lines = list(group)
+            texts = tuple(line.text for line in lines) if removed_by else ()
+            runs.append(Run(len(lines), added_by, removed_by, texts, touch_up, corrects))
         return cls(tuple(runs), owned.whole)
 
     @property
@@ -244,7 +247,8 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         at = 0
         for run in self.runs:
             run_texts = run.texts or texts[at : at + run.count]
-            lines += [Line(text, run.added_by, run.removed_by, run.touch_up, run.corrects) for text in run_texts]
+            model = Line(b"", run.added_by, run.removed_by, run.touch_up, run.corrects)
+            lines += line_owners.marked_like(model, run_texts)
             at += 0 if run.texts else run.count
         return Owned(lines, self.whole)
 

@@ -69,7 +69,8 @@ class CopiedLines:
         """Look for the lines of other writers that ``draft`` takes out."""
         writer, old, lines = draft.cause.writer, draft.reading.old, draft.owned.lines or ()
         # Lines that an edit tool removes are recorded as rewritten, not as undone.
-        affected = [*(hunk.owners for hunk in draft.undone), *(line.added_by for line in lines if _is_rewritten(line))]
+        affected = [hunk.owners for hunk in draft.undone]
+        affected += [line.added_by for line in lines if line.removed_by and _is_rewritten(line)]
         # The person keeps a copy. If it went to an agent by mistake, undoing that agent would delete it.
         if old is None or not writer.agents or not any(_is_foreign(owners, writer) for owners in affected):
             return
