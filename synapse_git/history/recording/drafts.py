@@ -86,6 +86,8 @@ def draft(
         step = file_owners.shared(owned)
     else:
         step = _step(one, owned, old, new, cause, renames, names)
+        if reader and not cause.restores and lfs_edits.keeps_some(one, blobs, reader):
+            step = step._replace(owned=file_owners.shared(owned).owned)
     if one.clean and old.mode and not new.mode and one.old.base:
         # HEAD has lost the file too, perhaps by a rename. A stash still has the lines that were removed from it.
         step = step._replace(undone=[*step.undone, *line_owners.removed_hunks(owned.lines or ())])

@@ -53,6 +53,13 @@ def test_a_script_that_may_undo_a_change_of_a_file_in_lfs_is_a_loss(in_lfs, work
 
 
 @needs_lfs
+def test_a_text_in_lfs_stays_shared_when_the_person_corrects_one_of_an_agents_lines(in_lfs):
+    in_lfs.by("ana", "echo 'work = of(ana)' >>a; echo 'print(debug)' >>a")
+    in_lfs.by_person("perl -ni -e 'print unless /debug/' a")
+    assert in_lfs.owners("a") == ["", "ana"]
+
+
+@needs_lfs
 @pytest.mark.parametrize(("line", "is_kept"), [("by hand", True), ("second", False)])
 def test_an_edit_that_replaces_your_line_in_a_file_in_lfs_is_kept_for_recover(in_lfs, line, is_kept):
     in_lfs.by_person("echo 'by hand' >>a")
