@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import files, layout
+from synapse_git.base import digests, files, layout
 from synapse_git.base.bounded import trim
 from synapse_git.base.versioned_files import Format, NewerFormat
 from synapse_git.repo import git
@@ -33,7 +32,7 @@ class ForkPoint(NamedTuple):
 def find(common_dir: str, starts: Collection[str], tips: Mapping[str, Sequence[str]]) -> dict[str, ForkPoint]:
     """The fork point of each commit in ``starts``. ``tips``: the commits of each branch. Raises: CheckoutError."""
     state = repr((sorted(tips.items()), files.stamp(f"{common_dir}/shallow")))
-    key = hashlib.sha256(state.encode(errors="replace")).hexdigest()
+    key = digests.of("sha256", state.encode(errors="replace")).hex()
     known = _read_cache(common_dir, key)
     found = {start: known[start] for start in starts if start in known}
     if unknown := set(starts) - found.keys():

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import glob
-import hashlib
 import os
 import re
 
-from synapse_git.base import files
+from synapse_git.base import digests, files
 from synapse_git.repo import git_config
 
 _UPLOAD = re.compile(rb"^[^#\n]*lfs pre-push", re.MULTILINE)
@@ -42,7 +41,7 @@ def pointer_to(content: bytes) -> bytes:
     """What Git LFS would store for it. Pointers and empty files stay as they are."""
     if not content or is_pointer(content):
         return content
-    digest = hashlib.sha256(content).hexdigest().encode()
+    digest = digests.of("sha256", content).hex().encode()
     return b"version https://git-lfs.github.com/spec/v1\noid sha256:%s\nsize %d\n" % (digest, len(content))
 
 

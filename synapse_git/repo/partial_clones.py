@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from collections.abc import Collection
 
 from synapse_git.repo import git, git_config, settings, uncommitted
@@ -32,6 +31,8 @@ def missing_files(common_dir: str, commits: Collection[str], paths: Collection[s
 
 
 def _missing(common_dir: str, commits: Collection[str], *arguments: str) -> list[str]:
+    import tempfile  # slow to import, and few clones are partial
+
     listing = ("rev-list", "--objects", "--missing=print", "--quiet", "--no-walk", "--stdin")
     with tempfile.TemporaryFile() as file:
         file.writelines(f"{commit}\n".encode() for commit in commits)

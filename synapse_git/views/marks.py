@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from synapse_git.base import files, hub_process
+from synapse_git.base import digests, files, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format, NewerFormat
 
@@ -53,7 +52,7 @@ NOTIFIED = Marks("notified")
 
 def key(*parts: object) -> str:
     """Identifies a subject without naming it. ``parts``: anything that JSON can hold."""
-    return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:16]
+    return digests.of("sha256", json.dumps(parts).encode()).hex()[:16]
 
 
 def key_of_warnings(repository: str) -> str:

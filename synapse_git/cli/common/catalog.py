@@ -31,7 +31,7 @@ SECTIONS = {
         "turns": Listing("review.turns", "List agents' turns: each prompt and what it changed."),
         "seen": Listing("review.seen", "Mark finished turns and warnings as seen."),
         "log": Listing("log.command", "Show recent activity in this repository."),
-        "web": Listing("status.command", "Show the agents' turns and diffs in your browser."),
+        "web": Listing("status.web", "Show the agents' turns and diffs in your browser."),
     },
     "Keep or undo": {
         "comment": Listing("review.comment", "Send a comment on a line to the agent that wrote it."),
@@ -67,7 +67,9 @@ SECTIONS = {
     "Agents": {
         "session": Listing("claims.names", "Reserve an agent name for one process."),
         "names": Listing("claims.names", "List and reclaim agent names."),
-        "statusline": Listing("status.statusline", "Print a few words for a status bar: who is at work here, and how much needs you."),
+        "statusline": Listing(
+            "status.statusline", "Print a few words for a status bar: who is at work here, and how much needs you."
+        ),
         "mcp": Listing("claims.mcp", "Serve claims and messages as MCP tools, for agents that have no hooks."),
     },
     "Hub": {
@@ -83,7 +85,7 @@ SECTIONS = {
 EVERY_DAY = 5
 
 HIDDEN = {
-    "show": Listing("status.command"),
+    "show": Listing("status.task"),
     "ack": Listing("claims.messages"),
     "note": Listing("claims.messages"),
     "resource": Listing("claims.messages"),

@@ -61,6 +61,20 @@ def hooks(root: str, env: Mapping[str, str]) -> Hooks:
     return Hooks(bool(found["mode"]) and found["guarded"], str(found["detail"]))
 
 
+def is_guarded_in_place(here: Checkout) -> bool:
+    """Do our hooks work from the repository's own directory? This starts no process; `hooks` covers all cases."""
+    from synapse_hooks.git import hook_files
+
+    if "core.hookspath" in here.settings:
+        return False
+    for name in hook_files.DECISIVE:
+        path = f"{here.common_dir}/hooks/{name}"
+        ours = hook_files.read(path)
+        if not ours or not ours.works or not os.access(path, os.X_OK):
+            return False
+    return True
+
+
 def hooks_of(roots: Iterable[str], env: Mapping[str, str]) -> dict[str, Hooks]:
     """How they stand in each of ``roots``."""
     return {root: hooks(root, env) for root in roots}

@@ -12,8 +12,6 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common import columns, other_hosts, output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim
-from synapse_git.client import claiming
-from synapse_git.history import sharing
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views.reader import Reader
@@ -85,6 +83,8 @@ class Claims(NamedTuple):
 
 def of_colleagues(context: Context, here: Checkout) -> list[Claim]:
     """The claims that other machines have reported on files that are changed in ``here``."""
+    from synapse_git.client import claiming
+
     reported = []
     for machine in other_hosts.other_machines(context):
         for claim in machine["claims"]:
@@ -101,6 +101,8 @@ def of_colleagues(context: Context, here: Checkout) -> list[Claim]:
 
 def _changed_paths(root: str) -> set[str]:
     """The files with uncommitted or unpushed changes and their directories, as a team's claims compare them."""
+    from synapse_git.client import claiming
+
     status = git.output(root, "status", "--porcelain", "-z", "--untracked-files=all", "--no-renames")
     uncommitted = [line[3:] for line in status.split("\0")]
     listing = ("log", "--format=", "--name-only", "-z", "--no-renames", "--no-show-signature", "--ignore-missing")
@@ -112,6 +114,8 @@ def _changed_paths(root: str) -> set[str]:
 
 
 def _hold_only_lines(here: Checkout, claims: Sequence[Claim]) -> bool:
+    from synapse_git.history import sharing
+
     rules = sharing.read(here)
     paths = (repo_paths.from_wire(path) for claim in claims for path in claim["paths"])
     return all(rules.of(here, path) is not sharing.Shared.NOTHING for path in paths)

@@ -1,4 +1,4 @@
-"""``status`` and ``web``: what needs the person, who works on what in each worktree, and who holds what."""
+"""``status``: what needs the person, who works on what in each worktree, and who holds what."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ import time
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
-from urllib.parse import quote
 
 import click
 import msgspec
@@ -16,13 +15,9 @@ import msgspec
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli.common import agent_setup, columns, legacy, other_hosts, output, path_display, worktree_setup
+from synapse_git.cli.common import agent_setup, columns, legacy, other_hosts, output, worktree_setup
 from synapse_git.cli.common.command import command, complete_tasks, text
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.output import refused
-from synapse_git.cli.common.own_claims import claim_on
-from synapse_git.cli.log import command as log
-from synapse_git.cli.log import lines as log_lines
 from synapse_git.cli.status import agents as status_agents
 from synapse_git.cli.status import conflicts as status_conflicts
 from synapse_git.cli.status import needs as status_needs
@@ -33,12 +28,10 @@ from synapse_git.cli.status.claims import Claims, of_colleagues
 from synapse_git.cli.status.warnings import Warnings
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.cli.worktrees import table as worktree_table
-from synapse_git.cli.worktrees import team_listing
 from synapse_git.client import hub_client
-from synapse_git.merging.outlines import from_hub
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import conflict_items, needs_you, team_work, worktree_rows
+from synapse_git.views import conflict_items, needs_you, worktree_rows
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
@@ -68,7 +61,9 @@ def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool
       synapse-git status --json   # for programs
     """
     if task:
-        _show_task(context, task)
+        from synapse_git.cli.status.task import show_task
+
+        show_task(context, task)
         return
     if watch and not context.json and output.on_terminal(sys.stdout, context.env) and sys.stdin.isatty():
         from synapse_git.cli.live import main_loop as live_status
@@ -76,7 +71,11 @@ def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool
         live_status.watch(context, None if everywhere else context.checkout_if_any)
         return
     seq = _show(context, everywhere, all_hosts, verbose)
-    for event in log.follow(context, str(seq)) if watch else ():
+    if not watch:
+        return
+    from synapse_git.cli.log import command as log
+
+    for event in log.follow(context, str(seq)):
         if int(event["id"].rpartition(":")[2]) > seq:
             seq = _show(context, everywhere, all_hosts, verbose)
 
@@ -146,6 +145,9 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
     if all_hosts:
         hosts = other_hosts.other_machines(context)
     if hosts and (namespace or not here):
+        from synapse_git.merging.outlines import from_hub
+        from synapse_git.views import team_work
+
         machines = team_work.summarise(from_hub.reported(context.hub, namespace if here else "").machines, conflicts)
     if context.json:
         listed = [status_conflicts.without_ended(item, rows) for item in listed]
@@ -228,12 +230,7 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
     needs = status_needs.lines(overview.items, reader, width, here, context.directory)
     notes = [
         *worktree_table.merged(overview.rows),
-        *(
-            f"{texts.span(overview.now - edit.at)} ago {log_lines.foreign_edit(msgspec.to_builtins(edit), reader)}"
-            for item in listed
-            for edit in item.foreign_edits
-            if time.time() - (overview.now - edit.at) > warnings.seen_at
-        ),
+        *_foreign_edits(listed, overview.now, warnings.seen_at, reader),
         *(columns.in_two_lines(f"warning: {warning}", width) for warning in warnings.other),
     ]
     claims = _claims(overview, here)
@@ -254,7 +251,10 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         sections.append(partial(claims.print_table, reader, width))
     if last:
         sections.append(partial(output.result, "\n".join(last)))
-    if team := team_listing.details(overview.machines, time.time(), width, all_paths=verbose):
+    if overview.machines:
+        from synapse_git.cli.worktrees import team_listing
+
+        team = team_listing.details(overview.machines, time.time(), width, all_paths=verbose)
         sections.append(partial(output.result, "\n".join(team)))
     for number, print_section in enumerate(sections):
         if number:
@@ -266,6 +266,19 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         output.message("note: to see the other machines: synapse-git status --all-hosts")
     if here:
         _warn_of_no_owner(here)
+
+
+def _foreign_edits(worktrees: Sequence[Listed], now: float, seen_at: float, reader: Reader) -> list[str]:
+    """A line for each unseen edit of a file that somebody else had claimed. ``now``: by the hub's clock."""
+    lines = []
+    for worktree in worktrees:
+        for edit in worktree.foreign_edits:
+            age_s = now - edit.at
+            if time.time() - age_s > seen_at:
+                from synapse_git.cli.log.lines import foreign_edit
+
+                lines.append(f"{texts.span(age_s)} ago {foreign_edit(msgspec.to_builtins(edit), reader)}")
+    return lines
 
 
 def _table(overview: Overview, reader: Reader, width: int, here: Checkout | None) -> list[str]:
@@ -326,74 +339,3 @@ def _warn_of_no_owner(here: Checkout) -> None:
         )
     else:
         output.message(f"note: there is no team {shared} yet, so claims count on this machine only. Start it: {typed}")
-
-
-# ---- one task ----
-
-
-def _show_task(context: Context, task: str) -> None:
-    claim = claim_on(context, task) or other_hosts.claim_elsewhere(context, task)
-    if claim is None:
-        way = "It was released, or it expired. See: synapse-git log"
-        if os.path.lexists(os.path.join(context.directory, task)):
-            way = f"To see who holds that path: synapse-git check {texts.shell_path(task)}"
-        raise refused("NOT_HELD", f"nobody holds task {task}", way)
-    board = context.query("/v2/notes", namespace=claim["namespace"], task_id=task).document
-    now = board["now"]
-    place = worktree_setup.root_of(context, claim["worktree"]) or claim["worktree"] or "all worktrees of the project"
-    rows = [
-        ("task", claim["task_id"]),
-        (
-            "agent",
-            Reader.of(context).name(claim["owner"]) + (f" (reported by {claim['host']})" if "host" in claim else ""),
-        ),
-        ("until", f"{output.until(claim, now)} ({texts.span(claim['lease_expires_at'] - now)} left)"),
-        ("status", claim["status"]),
-        ("note", claim["note"]),
-        ("project", claim["namespace"]),
-        ("where", place),
-        ("epoch", f"{claim['epoch']}, version {claim['version']}"),
-    ]
-    lines = [f"{name + ':':<9} {texts.said(value, most=None)}" for name, value in rows if value]
-    spelled = path_display.spelling(claim["worktree"]).all(claim["paths"])
-    paths = [*map(repo_paths.show, spelled)] or [output.paths(claim)]
-    lines += ["paths:", *(f"  {path}" for path in paths)]
-    if board["notes"]:
-        lines += ["notes:", *(f"  {log_lines.note(one, now)}" for one in board["notes"])]
-    context.answer(claim, "\n".join(lines))
-
-
-@command("show", hidden=True)
-@click.argument("task", metavar="TASK", type=text, shell_complete=complete_tasks)
-def show(context: Context, task: str) -> None:
-    """Show all about one task. `status TASK` does the same."""
-    _show_task(context, task)
-
-
-# ---- in a browser ----
-
-_SCREENS = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
-
-
-@command()
-@click.option("--no-browser", is_flag=True, help="Only print the link.")
-def web(context: Context, no_browser: bool) -> None:
-    """Show the agents' turns and diffs in your browser.
-
-    The link works once, within ten minutes, and only for you. The server stops when you close the page.
-
-    \b
-      synapse-git web               # open the page
-      synapse-git web --no-browser  # print the link
-    """
-    url = context.command("/v2/web", {}).document["url"]
-    if here := context.checkout_if_any:
-        url += f"#in={quote(os.fsencode(here.outer.root))}"
-    context.answer({"url": url}, url)
-    if host := context.env.get("SSH_CONNECTION", "").split(" ")[2:3]:
-        port = url.split(":")[2].partition("/")[0]
-        output.message(f"On your own machine, first run: ssh -L {port}:127.0.0.1:{port} {host[0]}")
-    elif not no_browser and not context.json and (sys.platform == "darwin" or any(map(context.env.get, _SCREENS))):
-        import webbrowser
-
-        webbrowser.open(url)

@@ -51,7 +51,7 @@ def as_they_stand(context: Context, known: Sequence[Registered], here: Checkout 
     In a repository, text names the tools only for ``here``.
     """
     env = context.env
-    hooks_here = worktree_setup.hooks(here.outer.root, env) if here else None
+    hooks_here = _hooks_of(here.outer, env) if here and known else None
     at_work = agent_names.at_work({name for listed in known for name in listed.agents}, env)
     by_id = {}
     for registered in known:
@@ -83,6 +83,13 @@ def as_they_stand(context: Context, known: Sequence[Registered], here: Checkout 
 
     updates = side_by_side.read_each(by_id, update)
     return [updates.get(worktree, listed) for worktree, listed in by_id.items()]
+
+
+def _hooks_of(here: Checkout, env: Mapping[str, str]) -> Hooks:
+    """How its hooks stand. What is amiss with hooks that still work is left to `doctor`."""
+    if worktree_setup.is_guarded_in_place(here):
+        return Hooks(True, "")
+    return worktree_setup.hooks(here.root, env)
 
 
 def _has_same_hooks(root: str, here: Checkout) -> bool:
