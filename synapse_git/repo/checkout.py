@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, hub_process, layout, repo_paths, texts
@@ -15,6 +16,7 @@ from synapse_git.repo import checkout_ids, git, git_config, refs
 from synapse_git.repo.settings import NAMESPACE, boolean
 
 _LONGEST = 8192
+_MAX_CONFIG_BYTES = 65_536
 _LANDING = "synapse.land."
 
 _FindId = Callable[[str, str], str]
@@ -363,7 +365,19 @@ def work_tree(git_dir: str, env: Mapping[str, str]) -> str:
     try:
         found = linked(git_dir)
     except OSError:
-        output = git.run(["--git-dir", git_dir, "config", "--get", "core.worktree"], git.scrubbed(env), ok=(0, 1))
+        configured = _configured_work_tree(git_dir, env)
         usual = os.path.dirname(git_dir) if os.path.basename(git_dir) == ".git" else git_dir
-        found = os.path.normpath(os.path.join(git_dir, os.fsdecode(output[:-1]))) if output else usual
+        found = os.path.normpath(os.path.join(git_dir, configured)) if configured else usual
     return found if os.path.isdir(found) else git_dir
+
+
+def _configured_work_tree(git_dir: str, env: Mapping[str, str]) -> str:
+    """The value of ``core.worktree``, '' if it is not set."""
+    # Git takes it only from the repository's own files, without includes. Most have no such key.
+    with suppress(OSError):
+        config = files.read(f"{git_dir}/config", _MAX_CONFIG_BYTES)
+        may_set_it = re.search(rb"(?i)worktree\s*=", config) or os.path.lexists(f"{git_dir}/config.worktree")
+        if not may_set_it and len(config) < _MAX_CONFIG_BYTES:
+            return ""
+    output = git.run(["--git-dir", git_dir, "config", "--get", "core.worktree"], git.scrubbed(env), ok=(0, 1))
+    return os.fsdecode(output[:-1])

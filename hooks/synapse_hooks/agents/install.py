@@ -58,6 +58,17 @@ def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str,
     return [_one(verb, name, scope, here, env) for name in names or PROGRAMS]
 
 
+def states(root: str, env: Mapping[str, str]) -> set[tuple[str, str]]:
+    """Each agent with the state of its hooks, in the settings of the checkout at ``root`` and in the user's."""
+    git_dir = checkout.at(root)
+    here = Directories(root, git_dir, os.path.realpath(checkout.shared(git_dir)))
+    found = set()
+    for name in PROGRAMS:
+        for scope in (CHECKOUT, USER):
+            found.add((name, _one("status", name, scope, here, env)["state"]))
+    return found
+
+
 def uninstall_everywhere(roots: Sequence[str], env: Mapping[str, str]) -> tuple[list[dict[str, Any]], list[str]]:
     """Take our hooks out of the user's settings, of those of the checkouts at ``roots``, and of all that we recorded.
 

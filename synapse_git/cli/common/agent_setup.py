@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from synapse_git.agents.programs import PROGRAMS
-from synapse_hooks.agents.install import act, is_on_path
+from synapse_hooks.agents import install
 
 
 def title(name: str) -> str:
@@ -15,25 +15,19 @@ def title(name: str) -> str:
 
 def asking(root: str, env: Mapping[str, str]) -> list[str]:
     """The coding agents that ask before they edit in the checkout at ``root``."""
-    return _asking(_states(root, env))
+    return _asking(install.states(root, env))
 
 
 def next_step(root: str, env: Mapping[str, str]) -> str:
     """One line that says what to do so that agents are checked in the checkout at ``root``."""
-    states = _states(root, env)
+    states = install.states(root, env)
     if names := _asking(states):
         return f"start {' or '.join(names)} as usual: agents claim files by editing them"
     if stuck := sorted({name for name, state in states if state in ("off", "outdated")}):
         return f"the hooks of {' and '.join(stuck)} need attention: synapse-git agents status"
-    found = [name for name in PROGRAMS if is_on_path(name, env)]
+    found = [name for name in PROGRAMS if install.is_on_path(name, env)]
     return f"next, add hooks to your coding agents: synapse-git agents install {' '.join(found) or 'NAME'} --user"
 
 
 def _asking(states: set[tuple[str, str]]) -> list[str]:
     return [name for name in PROGRAMS if (name, "installed") in states and (name, "off") not in states]
-
-
-def _states(root: str, env: Mapping[str, str]) -> set[tuple[str, str]]:
-    """Each agent with the state of its hooks, in the checkout's settings and in the user's."""
-    told = [one for place in ("checkout", "user") for one in act("status", (), place, root, env)]
-    return {(one["name"], one["state"]) for one in told}
