@@ -10,9 +10,8 @@ import os
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
-from urllib.parse import quote
 
-from synapse_git.base import files, hub_process, versioned_files
+from synapse_git.base import files, hub_process, texts, versioned_files
 from synapse_git.base.versioned_files import Format, NewerFormat
 
 FORMAT = Format(version=1, max_bytes=16_384)
@@ -117,7 +116,7 @@ def _read(env: Mapping[str, str], agent: str) -> AgentTask | None:
 
 
 def _path(env: Mapping[str, str], agent: str) -> str:
-    return f"{_folder(env)}/{quote(agent, safe='')[:_MAX_FILE_NAME]}.json"
+    return f"{_folder(env)}/{texts.percent_encoded(agent)[:_MAX_FILE_NAME]}.json"
 
 
 def stamp(env: Mapping[str, str]) -> float:

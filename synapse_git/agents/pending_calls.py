@@ -6,7 +6,6 @@ They also outlast the hub.
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 import time
@@ -16,7 +15,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names, running_calls
 from synapse_git.agents.running_calls import RunningCall
-from synapse_git.base import files, hub_process, repo_paths, versioned_files
+from synapse_git.base import digests, files, hub_process, repo_paths, versioned_files
 from synapse_git.base.constants import ALLOW_SECONDS
 from synapse_git.base.errors import CheckoutError, Refused
 from synapse_git.base.versioned_files import Format, NewerFormat
@@ -197,7 +196,7 @@ def _read(path: str) -> PendingCall | None:
 
 
 def _digest(call: PendingCall) -> str:
-    return hashlib.sha256(json.dumps([call.agent, call.session, call.directory, call.command]).encode()).hexdigest()
+    return digests.of("sha256", json.dumps([call.agent, call.session, call.directory, call.command]).encode()).hex()
 
 
 def _path(env: Mapping[str, str], call: PendingCall) -> str:

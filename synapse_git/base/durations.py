@@ -17,9 +17,10 @@ _UNITS = {
     )
     for name in names.split()
 }
-_PART = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*([a-z]*)")
+# Not compiled here: every command imports this module, and few parse a duration.
+_PART = r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*([a-z]*)"
 # A comma between digits is no separator: 1,5h may mean one and a half hours.
-_SEPARATOR = re.compile(r"(?<=[a-z])\s*(?:,\s*)?(?:and\s+)?(?=[0-9.])")
+_SEPARATOR = r"(?<=[a-z])\s*(?:,\s*)?(?:and\s+)?(?=[0-9.])"
 
 
 def parse(text: str) -> float:
@@ -31,8 +32,8 @@ def parse(text: str) -> float:
     """
     invalid = ValueError(f"{text!r} is not a valid duration. Use seconds, or 90m, 2h, 1h 30m, 1d, 1w")
     seconds = 0.0
-    for part in _SEPARATOR.split(text.strip().lower()):
-        found = _PART.fullmatch(part)
+    for part in re.split(_SEPARATOR, text.strip().lower()):
+        found = re.fullmatch(_PART, part)
         if not found or (unit := found[2] or "s") not in _UNITS:
             raise invalid
         seconds += float(found[1]) * _UNITS[unit]

@@ -20,6 +20,7 @@ _SAME_CLOCK_S = 5.0
 _ADDRESSES = (("the user's ", "your "), ("the user has ", "you have "), ("the user is ", "you are "))
 
 OUTSIDE_SANDBOX = "Run it outside the sandbox. In Claude Code, add the command to the setting sandbox.excludedCommands"
+_UNRESERVED = frozenset(b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~")
 
 
 def few(names: Sequence[str], most: int = 3, total: int = 0) -> str:
@@ -195,3 +196,9 @@ def span(seconds: float) -> str:
         if seconds >= 2 * size:
             return f"{int(seconds // size)} {unit}"
     return f"{max(0, int(seconds))} s"
+
+
+def percent_encoded(text: str) -> str:
+    """UTF-8 that is safe in headers, URLs and file names. `urllib.parse` does the same, but is slow to import."""
+    raw = text.encode("utf-8", "surrogateescape")
+    return "".join(chr(byte) if byte in _UNRESERVED else f"%{byte:02X}" for byte in raw)

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from synapse_git import __version__
 from synapse_git.agents import agent_names
-from synapse_git.base import files, hub_process, repo_paths
+from synapse_git.base import files, hub_process, repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HOOK_START_DEADLINE_SECONDS
 from synapse_git.base.errors import REASONS, AnotherHub, HubUnreachable, Refused
 
@@ -343,7 +343,6 @@ _JSON = ("Content-Type", "application/json")
 _QUERY_DEADLINE_S = 5.0
 # Nobody is about to change anything.
 _QUERY = ("Synapse-Query", "1")
-_PLAIN = frozenset(b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~")
 
 
 class Asker:
@@ -384,9 +383,9 @@ def judge(
     """
     headers = [
         ("Content-Type", repo_paths.PATHS_TYPE),
-        *([("Synapse-Agent", quote(agent))] if agent != Asker.agent else []),
-        ("Synapse-Namespace", quote(namespace)),
-        ("Synapse-Worktree", quote(tree)),
+        *([("Synapse-Agent", texts.percent_encoded(agent))] if agent != Asker.agent else []),
+        ("Synapse-Namespace", texts.percent_encoded(namespace)),
+        ("Synapse-Worktree", texts.percent_encoded(tree)),
         ("Synapse-Action", "edit"),
         ("Synapse-Unclaimed", unclaimed),
         _QUERY,
@@ -421,13 +420,8 @@ def stream(env: Mapping[str, str], target: str, **filters: str) -> Iterator[dict
                     yield fields
 
 
-def quote(text: str) -> str:
-    """Percent-encoded UTF-8, safe in headers and targets."""
-    return "".join(chr(byte) if byte in _PLAIN else f"%{byte:02X}" for byte in text.encode("utf-8", "surrogateescape"))
-
-
 def _with(target: str, filters: Mapping[str, str]) -> str:
-    given = "&".join(f"{name}={quote(value)}" for name, value in filters.items() if value)
+    given = "&".join(f"{name}={texts.percent_encoded(value)}" for name, value in filters.items() if value)
     return f"{target}?{given}" if given else target
 
 
@@ -442,7 +436,7 @@ def _ask(
     """Ask, and again if the connection broke (a hub that was killed is started again, and knows the key) or if an
     older hub answered, which may not know what is asked of it. What that one did is done.
     """
-    asker = [("Synapse-Agent", quote(Asker.agent))] if Asker.agent else []
+    asker = [("Synapse-Agent", texts.percent_encoded(Asker.agent))] if Asker.agent else []
     headers = [*asker, *agent_names.proof(env), *headers]
     acts = method == "POST" and _QUERY not in headers
     wait_s = (CLIENT_DEADLINE_SECONDS if acts else _QUERY_DEADLINE_S) + patience_s

@@ -10,7 +10,6 @@ from contextlib import ExitStack, contextmanager
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.isolation.prepare import missing
 from synapse_git.landing import inheritance
 from synapse_git.landing.model import activity, branches, results, state
 from synapse_git.landing.model.branches import Branch
@@ -145,6 +144,8 @@ class Lander:
 
     def _explain_red_tests(self, failure: NotLanded, branch: Branch, main: Branch, outcome: Outcome) -> None:
         """In a worktree without its environment, the tests fail on any commit. So main is blamed only after that."""
+        from synapse_git.isolation.prepare import missing  # slow to import
+
         outdated = dependencies.advice(self._invocation, branch, main)
         if advice := outcome.root and missing.advice(outcome.root, self._invocation.caller.env):
             failure.fix = f"This may be because {advice}"

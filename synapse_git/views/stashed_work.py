@@ -17,7 +17,6 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import turn_ends, turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store, Stored
-from synapse_git.landing.model import uncommitted_files
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.git_objects import GitObjects
 from synapse_git.views import marks
@@ -132,6 +131,8 @@ def _has_turn_ended(env: Mapping[str, str], store: Store, entry: Entry) -> bool:
 
 def way_back(repository: str, left: LeftWork) -> str:
     """Advice that ends with the command. '' if the entry is gone."""
+    from synapse_git.landing.model import uncommitted_files  # slow to import, and seldom needed
+
     root, stash, branch = left.root, left.last.stash, left.last.branch
     listed = refs.stash(repository)
     operation = uncommitted_files.operation(root) if root else ""

@@ -13,7 +13,7 @@ from synapse_git.history.lines.writers import Cause, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.recorder import Recorder
-from synapse_git.history.recovery import losses
+from synapse_git.history.recovery import stash_losses
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo.git_objects import GitObjects
@@ -96,7 +96,7 @@ class InProcess(Driver):
         late = self._events and not self._events.ordered
         self.recorder.record(None if dropped or late else touched, lambda _: cause)
         holding = self.store.stashes_with_work().get(self.recorder.id, set())
-        losses.follow_dropped_stashes(self.recorder, holding.difference(self.recorder.tree.stashes()), cause)
+        stash_losses.record(self.recorder, holding.difference(self.recorder.tree.stashes()), cause)
 
 
 class RealHub(Driver):

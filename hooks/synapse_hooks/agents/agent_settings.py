@@ -5,7 +5,6 @@ from __future__ import annotations
 import glob
 import json
 import os
-import tomllib
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -93,6 +92,8 @@ class _SettingsFiles:
         text = _text(file)
         try:
             if file.endswith(".toml"):
+                import tomllib  # slow to import
+
                 return tomllib.loads(text.removeprefix("\ufeff"))
             if not self._program.lenient_settings and _unread_syntax(self._program, text):
                 return None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import glob
-import hashlib
 import os
 import re
 from collections.abc import Callable, Mapping
@@ -11,7 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from synapse_git.agents.programs import PROGRAMS
-from synapse_git.base import files, hub_process
+from synapse_git.base import digests, files, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
 from synapse_hooks.agents.hook_commands import LAUNCHER
@@ -66,7 +65,7 @@ class Configuration:
         self._content = content(harness)
         self._target = os.path.realpath(path)  # a link stays a link
         self._env = env
-        mark = hashlib.sha256(os.fsencode(self._target)).hexdigest()[:16]
+        mark = digests.of("sha256", os.fsencode(self._target)).hex()[:16]
         self._record = f"{folder(env)}/agents/{mark}.record"
         # Where the file is as it was before the last change, '' if there was none.
         self.copy = ""
@@ -182,7 +181,7 @@ class Configuration:
         if self._read() != before:
             raise CheckoutError(f"{self.path} was changed by somebody else just now. Try again")
         if before:
-            kept = hashlib.sha256(before.encode()).hexdigest()[:8]
+            kept = digests.of("sha256", before.encode()).hex()[:8]
             self.copy = f"{os.path.dirname(self._record)}/{kept}-{os.path.basename(self._target)}"
             files.write(self.copy, before.encode(), 0o600)
         if after is not None:

@@ -18,7 +18,7 @@ from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.recorder import Cause, Recorder
-from synapse_git.history.recovery import dropped_stashes, losses
+from synapse_git.history.recovery import dropped_stashes, stash_losses
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, checkout_ids, git, refs
@@ -229,7 +229,7 @@ class RepositoryHistory:
                             other.sync()
                 with one.locked():
                     one.sync()
-                    losses.follow_dropped_stashes(one.recorder, dropped, self._running_cause())
+                    stash_losses.record(one.recorder, dropped, self._running_cause())
                 one.wake()
 
     def _keep_unrecorded_stashes(self) -> None:

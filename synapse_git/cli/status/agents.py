@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from msgspec import structs
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import CheckoutError, HubUnreachable, SynapseError
 from synapse_git.cli.common import output
@@ -127,7 +127,7 @@ def _is_recorded(context: Context, worktrees: Sequence[Worktree]) -> bool:
     patience_s = _SYNC_PATIENCE_S if len(worktrees) > 1 else CLIENT_DEADLINE_SECONDS
     for worktree in worktrees:
         try:
-            target = f"/v2/history?root={hub_client.quote(repo_paths.from_bytes(os.fsencode(worktree.root)))}"
+            target = f"/v2/history?root={texts.percent_encoded(repo_paths.from_bytes(os.fsencode(worktree.root)))}"
             answer = hub_client.ask_running(context.hub, target, patience_s)
         except HubUnreachable:
             output.message("note: recording is slow just now, so the latest changes may be missing")

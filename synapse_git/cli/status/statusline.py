@@ -70,7 +70,7 @@ def _told_by_agent() -> dict[str, Any]:
 def _overview(context: Context, here: Checkout) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
     """This worktree, and what needs the person in its repository."""
     tree = here.tree()
-    target = f"/v2/overview?worktree={hub_client.quote(tree)}"
+    target = f"/v2/overview?worktree={texts.percent_encoded(tree)}"
     answer = hub_client.ask_running(context.hub, target, _PATIENCE_S) if tree else None
     if not answer:
         return [], []

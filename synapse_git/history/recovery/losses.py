@@ -3,21 +3,15 @@
 from __future__ import annotations
 
 import time
-from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.history.lines.writers import Cause, Writer, names
-from synapse_git.history.recording.losses.other_files import OtherFiles
-from synapse_git.history.recording.losses.survival import Survival
-from synapse_git.history.recording.recorder import Recorder
-from synapse_git.history.storage import versions
-from synapse_git.history.storage.records import STASH_DROP, Copy
+from synapse_git.history.lines.writers import Writer, names
+from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store, Stored
-from synapse_git.repo import git
 from synapse_git.repo.git_objects import GITLINK
 
 # How long `status` shows a loss. One that the person caused was probably meant.
@@ -123,6 +117,8 @@ def _with_later_paths(store: Store, loss: Loss) -> Loss:
 
 def still_open(store: Store, loss: Loss) -> Loss:
     """``loss`` without the entries whose work is back by now, or has gone from the stash since."""
+    from synapse_git.history.storage import versions  # `status` starts sooner without it
+
     wanted = {one.id for one in loss.entries}
     was_lost = bool(loss.entries[0].entry.victims)
     entries = []
@@ -133,33 +129,3 @@ def still_open(store: Store, loss: Loss) -> Loss:
         if not before.stands_at(before.full):
             entries.append(one)
     return _with_later_paths(store, loss._replace(entries=entries))
-
-
-def follow_dropped_stashes(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
-    """Record as lost what survived only in the stash entries ``dropped``.
-
-    The checkout must have been synced since they were dropped, or the work of a pop would count as lost.
-    """
-    store = recorder.store
-    survival = Survival(recorder.tree, "", recorder.head)
-    others = OtherFiles(store, recorder.id)
-    for one in store.stashed_removals(recorder.id):
-        if one.entry.stash not in dropped:
-            continue
-        stash, (stashed, lost) = survival.in_stash(one.path, one.entry.stashed)
-        lost = survival.not_committed(one.path, lost, _base(survival, one), one.entry.at)
-        lost = others.not_copied(one.path, lost)
-        if (state := store.file(recorder.id, one.path)) and not state.copy.mode:
-            # The file is deleted or moved, so the lines that the entry removed are gone from it too.
-            lost = [replace(hunk, removed=()) for hunk in lost if hunk.added]
-        entry = replace(one.entry, stash=stash, stashed=tuple(stashed), lost=(*one.entry.lost, *lost))
-        if lost:
-            entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason=STASH_DROP)
-        store.put_entry(one.worktree, one.path, replace(entry, removal=bool(stash or entry.lost)), replaces=one.id)
-
-
-def _base(survival: Survival, one: Stored) -> Counter[bytes]:
-    try:
-        return survival.base_of_stash(one.entry.stash, one.path)
-    except git.GitFailed:  # the dropped commit was pruned
-        return Counter()

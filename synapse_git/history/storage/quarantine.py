@@ -6,7 +6,6 @@ deleted, its content in ``found``. Entries stay until the user deletes them. Onl
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 import stat
@@ -16,7 +15,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import digests, files, repo_paths
 from synapse_git.base.errors import CheckoutError, InvalidScope
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import Changed, NewFile, Replacer, snapshot
@@ -192,7 +191,7 @@ def _read(path: str) -> bytes:
 
 
 def _sha256(content: bytes) -> str:
-    return hashlib.sha256(content).hexdigest()
+    return digests.of("sha256", content).hex()
 
 
 def _full(entry: Entry) -> str:

@@ -8,16 +8,18 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import state
-from synapse_git.merging import inherited_commits, merged_branches
-from synapse_git.merging.inherited_commits import UnmergedCommit
+from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, reflogs, refs
 from synapse_git.repo.branch_refs import Ref
 from synapse_git.repo.checkout import Checkout
+
+if TYPE_CHECKING:
+    from synapse_git.merging.inherited_commits import UnmergedCommit
 
 _HEADS = "refs/heads/"
 _MAX_REF_BYTES = 8192
@@ -132,6 +134,8 @@ def is_merged(here: Checkout, branch: Branch, main: Branch) -> bool:
 
 def unmerged(here: Checkout, branch: Branch, main: Branch) -> list[UnmergedCommit]:
     """The commits that would land, own and inherited, oldest first. Raises: CheckoutError."""
+    from synapse_git.merging import inherited_commits  # `status` starts sooner without it
+
     return inherited_commits.unmerged(here.common_dir, branch.ref, branch.commit, main.ref, main.commit)
 
 

@@ -6,15 +6,17 @@ import os
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
 from synapse_git.landing.model import branches, state
-from synapse_git.landing.model.outcome import Outcome, Status
 from synapse_git.repo.checkout import Checkout
+
+if TYPE_CHECKING:
+    from synapse_git.landing.model.outcome import Outcome
 
 _FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_RESULTS = 200
@@ -61,6 +63,8 @@ def _result(row: Mapping[str, Any]) -> Result:
 
 def record(common_dir: str, outcome: Outcome, *, by_pr: bool = False) -> None:
     """Best effort: the landing is over, whatever fails here. The caller has the landing lock."""
+    from synapse_git.landing.model.outcome import Status  # readers start sooner without it
+
     if outcome.status in (Status.ALREADY, Status.SKIPPED):
         return
     failure = outcome.failure.detail[:_MAX_DETAIL_CHARACTERS] if outcome.failure else ""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import stat
-import tempfile
 import unicodedata
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -139,6 +138,8 @@ class WorkingTree:
 
     def ignored(self, paths: Collection[str]) -> set[str]:
         """Those of ``paths`` that match an ignore rule. None may lie beyond a symbolic link."""
+        import tempfile  # slow to import, and most commands only read
+
         if not paths:
             return set()
         with tempfile.TemporaryFile() as listed:
@@ -303,6 +304,8 @@ class WorkingTree:
         return any(known[place] for place in places)
 
     def _filtered(self, paths: Sequence[str]) -> dict[str, bytes]:
+        import tempfile  # slow to import, and most commands only read
+
         with tempfile.TemporaryDirectory(prefix="synapse-git-") as scratch:
             env = git.scrubbed(os.environ) | {"GIT_OBJECT_DIRECTORY": scratch}
             names = [os.fsdecode(repo_paths.to_bytes(path)) for path in paths]
