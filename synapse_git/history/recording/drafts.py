@@ -104,10 +104,7 @@ def draft(
         changed and cause.exact and reader and lfs_edits.removes_added_lines(one, blobs, reader)
     )
     if step.undone:
-        result.base = Counter(line.text for line in owned.lines or () if not line.added_by)
-        if not old.mode and one.old.base == one.base_key:
-            result.base = Counter(_head_content(one, new, reader).texts or ())
-        result.base[EXISTS] = int(bool(one.old.base))
+        result.base = _earlier_base(one, one.old, owned, new, reader)
         had = sum(hunk.size for hunk in file_owners.all_added(owned, old))
         result.overwritten = bool(replaced) or (had > 1 and sum(hunk.size for hunk in step.undone) >= had)
     has_mode_of_head = one.base and one.base.mode == git_mode(one.mode)
@@ -127,6 +124,17 @@ def recorded_content(state: FileState, blobs: Blobs) -> Content:
     readable = state.copy.blob and not state.pending and state.copy.size <= HISTORY_MAX_FILE_BYTES
     raw = blobs.get(state.stored or state.copy.blob) if readable else None
     return content_of(raw, state.copy.mode)._replace(size=state.copy.size)
+
+
+def _earlier_base(
+    reading: Reading, old: FileState, owned: Owned, new: Content, reader: Reader | None
+) -> Counter[bytes]:
+    """The parts of the version to which the recorded changes were made."""
+    base = Counter(line.text for line in owned.lines or () if not line.added_by)
+    if not old.copy.mode and old.base == reading.base_key:
+        base = Counter(_head_content(reading, new, reader).texts or ())
+    base[EXISTS] = int(bool(old.base))
+    return base
 
 
 def _step(
