@@ -15,6 +15,12 @@ function describe({ toolName, toolCallId, input }) {
   return { tool_name: isKnown ? toolName : `mcp__extension__${toolName}`, tool_input: input, tool_use_id: toolCallId }
 }
 
+function textOf(content) {
+  if (typeof content === "string") return content
+  const texts = content.filter((part) => part.type === "text").map((part) => part.text)
+  return texts.join(" ")
+}
+
 function ask(event, ctx, more = {}) {
   return new Promise((resolve) => {
     const payload = JSON.stringify({ session_id: ctx.sessionManager.getSessionId(), cwd: ctx.cwd, ...more })
@@ -42,6 +48,9 @@ export default function (pi) {
   // What the hub has said at the session's start or at a prompt, until the model's next request can take it.
   const unread = []
   let lastAnswer = {}
+  // Has `input` reported the next message of the user? And which of the queued ones come from extensions?
+  let isReported = false
+  const fromExtensions = new Set()
 
   function on(name, handler) {
     pi.on(name, (event, ctx) => {
@@ -56,7 +65,23 @@ export default function (pi) {
   }
 
   on("session_start", (event, ctx) => report("session_start", ctx, { source: event.reason }))
-  on("input", (event, ctx) => report("input", ctx, { prompt: event.source === "extension" ? "" : event.text }))
+  on("session_compact", (event, ctx) => report("session_start", ctx, { source: "compact" }))
+  on("input", (event, ctx) => {
+    const isTyped = event.source !== "extension"
+    // A prompt that is queued during a turn begins its own turn only when it is delivered.
+    if (event.streamingBehavior) {
+      if (!isTyped) fromExtensions.add(event.text)
+      return
+    }
+    isReported = true
+    return report("input", ctx, { prompt: isTyped ? event.text : "" })
+  })
+  on("message_start", async ({ message }, ctx) => {
+    if (message.role !== "user") return
+    const prompt = textOf(message.content)
+    if (!isReported && !fromExtensions.delete(prompt)) await report("input", ctx, { prompt })
+    isReported = false
+  })
   on("before_agent_start", () => {
     if (!unread.length) return
     return { message: { customType: "synapse-git", content: unread.splice(0).join("\n"), display: false } }
@@ -79,8 +104,7 @@ export default function (pi) {
   })
   on("agent_end", (event) => {
     const { content = [], stopReason, errorMessage } = event.messages.findLast((one) => one.role === "assistant") ?? {}
-    const texts = content.filter((part) => part.type === "text").map((part) => part.text)
-    lastAnswer = { last_assistant_message: texts.join(" "), status: stopReason, error: errorMessage }
+    lastAnswer = { last_assistant_message: textOf(content), status: stopReason, error: errorMessage }
   })
   on("agent_settled", (event, ctx) => report("agent_settled", ctx, { ...lastAnswer, aborted: event.aborted }))
   on("session_shutdown", (event, ctx) => report("session_shutdown", ctx, { reason: event.reason }))
