@@ -202,11 +202,11 @@ def _without_hub(hook: str, pid: str, why: str, here: Checkout, env: Mapping[str
     if os.path.isdir(meeting_place) and not os.access(meeting_place, os.W_OK):
         help_ = (
             f"This shell may not write to {meeting_place}, so it cannot start a hub either. If it runs in a sandbox, "
-            "run outside of it: synapse-git doctor"
+            "run outside of it: synapse-git hub start"
         )
     return (
-        f"no\nsynapse-git: {why} (HUB_UNREACHABLE)\n"
-        f"This change cannot be checked against others' claims, so it is refused.\n{help_}\n"
+        f"no\nsynapse-git: {why}\n"
+        f"This change cannot be checked against others' claims, so it is refused (HUB_UNREACHABLE).\n{help_}\n"
         "To allow such changes with a warning: git config synapse.guard.hubDown warn"
     )
 

@@ -220,7 +220,8 @@ def open_lock(state: str) -> int:
     except OSError as error:
         raise HubUnreachable(
             f"cannot write to {state} ({error.strerror}), where the hub keeps its journal. "
-            "Make it writable, or name another place for all your shells: XDG_STATE_HOME"
+            "Make it writable, or name another place for all your shells: XDG_STATE_HOME. "
+            "If this is a sandbox, the user must type outside of it: synapse-git hub start"
         ) from error
 
 
