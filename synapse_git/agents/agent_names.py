@@ -21,7 +21,7 @@ from synapse_git.agents import running_calls, unchecked_calls
 from synapse_git.agents.programs import PROGRAMS, program_of
 from synapse_git.base import files, hub_process, processes
 from synapse_git.base.constants import MAX_NAME_BYTES, MAX_SECRET_CHARACTERS
-from synapse_git.base.errors import HubUnreachable, UsageError
+from synapse_git.base.errors import HubUnreachable, SynapseError, UsageError
 from synapse_git.repo import checkout_ids
 
 _DEFAULT = "agent"
@@ -73,19 +73,45 @@ def _session_of(env: Mapping[str, str], pid: int) -> str:
 def _caller(session: str, env: Mapping[str, str], pid: int) -> str:
     """Who in ``session`` runs ``pid``: itself, one of its subagents, or '' for the person."""
     calls = running_calls.of(env, session)
-    program = program_of(session)
-    is_shared_shell = program.is_shared_shell if program else None
-    if not is_shared_shell and all(call.agent == session for call in calls):
-        return session
     known = _read(_folder(env), session) or AgentSession(session)
-    lines, is_below = running_calls.command_lines(pid or os.getpid(), known.pid)
-    if call := running_calls.best_match(calls, lines):
+    pids, is_below = running_calls.ancestry(pid or os.getpid(), known.pid)
+    if call := running_calls.best_match(calls, list(map(processes.command_line, pids))):
         return call.agent
-    # A call that no hub could check is not among the running ones.
-    if is_below and lines and is_shared_shell and is_shared_shell(lines[-1]) and not _unchecked_lately(known, env):
-        return ""
     foreground = {call.agent for call in calls if not call.background}
+    if is_below and pids and _is_typed(known, pids, env, has_open_call=bool(foreground)):
+        return ""
     return foreground.pop() if len(foreground) == 1 else session
+
+
+def _is_typed(session: AgentSession, pids: Sequence[int], env: Mapping[str, str], *, has_open_call: bool) -> bool:
+    """Has the person typed the command of ``pids``? The last of them is a child of the agent's program."""
+    from synapse_git.agents import agent_tasks  # few commands get here
+    from synapse_git.agents.agent_program import ChildCommand
+
+    program = program_of(session.name)
+    # A call that no hub could check is not among the running ones.
+    if not program or not program.is_typed or _unchecked_lately(session, env):
+        return False
+    variables: set[str] = set()
+    for pid in pids:
+        variables |= processes.variable_names(pid)
+    task = agent_tasks.of(env, session.name)
+    is_idle = not has_open_call and not (task and task.working)
+    return program.is_typed(ChildCommand(processes.command_line(pids[-1]), variables, is_idle))
+
+
+def if_typed(env: Mapping[str, str], pid: int = 0) -> str:
+    """What to add to the refusal of a command that counts as an agent's, although no hook has announced it.
+
+    Empty for any other command.
+    """
+    with suppress(SynapseError):
+        if not by_agent(env, pid):
+            return ""
+        agent = env.get("SYNAPSE_AGENT") or _session_of(env, pid)
+        if not agent or all(call.background for call in running_calls.of(env, agent)):
+            return "\nThis command counts as the agent's. If the user typed it after `!`, they need another terminal."
+    return ""
 
 
 def _unchecked_lately(session: AgentSession, env: Mapping[str, str]) -> bool:
@@ -120,16 +146,8 @@ def by_agent(env: Mapping[str, str], pid: int = 0) -> bool:
     """Is it a coding agent that runs this, or ``pid``, as far as its surroundings tell, and no person?"""
     if not within_agent(env, pid):
         return False
-    session = session_around(env, pid) if _in_shared_shell(env) and not env.get("SYNAPSE_AGENT") else ""
+    session = "" if env.get("SYNAPSE_AGENT") else session_around(env, pid)
     return not session or bool(_caller(session, env, pid))
-
-
-def _in_shared_shell(env: Mapping[str, str]) -> bool:
-    """Is ``env`` that of an agent's shell into which the person can type commands too?"""
-    for program in PROGRAMS.in_environment(env):
-        if program.is_shared_shell and any(map(env.get, program.session_variables)):
-            return True
-    return False
 
 
 def within_agent(env: Mapping[str, str], pid: int = 0) -> bool:

@@ -30,6 +30,23 @@ class Settings(Protocol):
         """Our entries in the hooks file at ``path``, each after its event and its index under that event."""
 
 
+class ChildCommand(NamedTuple):
+    """A command that the agent's program has started, and that no hook has announced.
+
+    ``line``: the arguments of the program's child process. ``variables``: the names in the environments that it and
+    the processes below it were started with. ``is_idle``: the session is between turns, and has no open call.
+    """
+
+    line: Sequence[str]
+    variables: set[str]
+    is_idle: bool
+
+    def has_script_with(self, *parts: str) -> bool:
+        """Is it a shell whose script has all of ``parts``?"""
+        script = " ".join(self.line)
+        return "-c" in self.line and all(part in script for part in parts)
+
+
 def command_group(_event: str, command: str, tools: str) -> Entry:
     """Make an entry in the form that most agents read: a matcher and a list of hooks."""
     return {**matcher(tools), "hooks": [{"type": "command", "command": command, "timeout": TIMEOUT_S}]}
@@ -109,8 +126,8 @@ class AgentProgram(NamedTuple):
     marker_variables: tuple[str, ...] = ()
     # Does a subagent's shell have the subagent's own id in `session_variables`?
     subagents_have_session_ids: bool = False
-    # If the person can type commands into it: recognises the command line of the shell that runs them.
-    is_shared_shell: Callable[[Sequence[str]], bool] | None = None
+    # Recognises a command that the person has typed after `!`. Hooks and MCP servers are its children too.
+    is_typed: Callable[[ChildCommand], bool] | None = None
     # Does it keep Git from running hook files?
     disables_git_hooks: bool = False
 

@@ -29,7 +29,7 @@ BY_ALLOW = (
     "Then repeat exactly the same call, in this session and within ten minutes."
 )
 _BY_PROMPT = "If the user wants this, repeat exactly the same command: they will be asked."
-_BY_HAND = "If the user wants this, ask them to run the command themselves."
+_BY_HAND = "If the user wants this, they can run the command in a terminal of their own."
 
 
 class PendingCall(NamedTuple):

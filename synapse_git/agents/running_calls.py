@@ -81,9 +81,15 @@ def put(env: Mapping[str, str], agent: str, calls: Sequence[RunningCall]) -> Non
 
 def command_lines(pid: int, agent_pid: int) -> tuple[list[list[str]], bool]:
     """The command lines of ``pid`` and its ancestors below the agent's process, and whether that was among them."""
-    found: list[list[str]] = []
+    pids, is_below = ancestry(pid, agent_pid)
+    return list(map(processes.command_line, pids)), is_below
+
+
+def ancestry(pid: int, agent_pid: int) -> tuple[list[int], bool]:
+    """The PIDs for `command_lines`."""
+    found: list[int] = []
     while pid > 1 and pid != agent_pid and len(found) < _MAX_ANCESTORS and (process := processes.look_up(pid)):
-        found.append(processes.command_line(pid))
+        found.append(pid)
         pid = process.parent
     return found, pid == agent_pid
 

@@ -73,6 +73,22 @@ def command_line(pid: int) -> list[str]:
         return [""]
 
 
+def variable_names(pid: int) -> set[str]:
+    """The names in the environment that the process was started with; none if it cannot be read."""
+    if _has_proc():
+        try:
+            with open(f"/proc/{pid}/environ", "rb") as file:
+                return {entry.partition("=")[0] for entry in os.fsdecode(file.read()).split("\0")}
+        except OSError:
+            return set()
+    import psutil
+
+    try:
+        return set(psutil.Process(pid).environ())
+    except (psutil.Error, OSError, ValueError):
+        return set()
+
+
 def has_terminal(pid: int) -> bool:
     """Does the process have a controlling terminal?"""
     import psutil

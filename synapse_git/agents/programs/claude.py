@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
 
-from synapse_git.agents.agent_program import BYTE_ORDER_MARK, AgentProgram, Settings
+from synapse_git.agents.agent_program import BYTE_ORDER_MARK, AgentProgram, ChildCommand, Settings
 
 _TOOLS = "Edit|MultiEdit|Write|NotebookEdit|Bash|Monitor|PowerShell|ExitWorktree|mcp__.*"
 _MANAGED = "/Library/Application Support/ClaudeCode" if sys.platform == "darwin" else "/etc/claude-code"
@@ -18,9 +17,9 @@ def _why_off(settings: Settings, _path: str) -> str:
     return ""
 
 
-def _is_shared_shell(line: Sequence[str]) -> bool:
+def _is_typed(command: ChildCommand) -> bool:
     """Recognise the ``eval`` around the Bash tool's commands and the person's. Hooks run without it."""
-    return "-c" in line and any("pwd -P" in word and "eval " in word for word in line)
+    return command.has_script_with("pwd -P", "eval ")
 
 
 PROGRAM = AgentProgram(
@@ -56,7 +55,7 @@ PROGRAM = AgentProgram(
     session_variables=("CLAUDE_CODE_SESSION_ID",),
     # CLAUDECODE is missing on purpose: the IDE extensions set it in the person's terminals too.
     marker_variables=("CLAUDE_CODE_CHILD_SESSION",),
-    is_shared_shell=_is_shared_shell,
+    is_typed=_is_typed,
     resume="claude --resume {session} {prompt}",
     rank=1,
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 
-from synapse_git.agents.agent_program import AgentProgram, Entry, Settings, command_group
+from synapse_git.agents.agent_program import AgentProgram, ChildCommand, Entry, Settings, command_group
 
 _TOOLS = "apply_patch|Edit|Write|Bash"
 _TRUST_KEY = "trusted_hash"
@@ -40,6 +40,13 @@ def _hash(label: str, entry: Entry) -> str:
     return f"sha256:{sha256(text.encode()).hexdigest()}"
 
 
+def _is_typed(command: ChildCommand) -> bool:
+    """Hooks lack the variables of its shell, and only a tool's shell has those of a call."""
+    is_from_shell = command.variables.issuperset(("CODEX_THREAD_ID", "CODEX_VERSION"))
+    is_from_tool = not command.variables.isdisjoint(("CODEX_TOOL_CALL_ID", "CODEX_CI", "CODEX_SANDBOX"))
+    return command.is_idle and is_from_shell and not is_from_tool
+
+
 PROGRAM = AgentProgram(
     name="codex",
     title="Codex",
@@ -70,6 +77,7 @@ PROGRAM = AgentProgram(
     trust_key=_TRUST_KEY,
     session_variables=("CODEX_SESSION_ID", "CODEX_THREAD_ID"),
     marker_variables=("CODEX_SANDBOX",),
+    is_typed=_is_typed,
     resume="codex resume {session} {prompt}",
     queue=("queue", "--thread={session}", "--message={prompt}"),
     rank=2,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from synapse_git.agents.agent_program import COMMENTS, TIMEOUT_S, AgentProgram, Entry, Settings, matcher
+from synapse_git.agents.agent_program import COMMENTS, TIMEOUT_S, AgentProgram, ChildCommand, Entry, Settings, matcher
 
 _TOOLS = "write_file|replace|run_shell_command|mcp_.*"
 _MANAGED = "/Library/Application Support/GeminiCli" if sys.platform == "darwin" else "/etc/gemini-cli"
@@ -22,6 +22,11 @@ def _why_off(settings: Settings, _path: str) -> str:
         if isinstance(names, list) and any(str(name).startswith("synapse-git ") for name in names):
             return f"hooksConfig.disabled in {file} lists hooks of synapse-git. Remove them from it"
     return ""
+
+
+def _is_typed(command: ChildCommand) -> bool:
+    """Only its shell mode saves the last directory."""
+    return command.has_script_with("__code=$?; pwd > ")
 
 
 PROGRAM = AgentProgram(
@@ -49,6 +54,7 @@ PROGRAM = AgentProgram(
     session_variables=("GEMINI_SESSION_ID",),
     marker_variables=("GEMINI_CLI",),
     disables_git_hooks=True,  # its shell sets core.hooksPath to nothing
+    is_typed=_is_typed,
     resume="gemini --resume {session} --prompt-interactive {prompt}",
     rank=3,
 )

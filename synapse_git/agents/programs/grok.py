@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
-from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.agents.agent_program import AgentProgram, ChildCommand
 
 # An MCP tool is called SERVER__TOOL.
-_TOOLS = "^(search_replace|write|run_terminal_command|monitor|.+__.+)$"
+_TOOLS = "^(search_replace|hashline_edit|write|run_terminal_command|monitor|.+__.+)$"
+
+
+def _is_typed(command: ChildCommand) -> bool:
+    """Its shell turns Git's editors off. Only that of a tool has the session's id."""
+    is_from_shell = "GIT_SEQUENCE_EDITOR" in command.variables
+    return command.is_idle and is_from_shell and "GROK_SESSION_ID" not in command.variables
+
 
 PROGRAM = AgentProgram(
     name="grok",
@@ -18,7 +25,9 @@ PROGRAM = AgentProgram(
         "PreToolUse": _TOOLS,
         "PostToolUse": _TOOLS,
         "PostToolUseFailure": _TOOLS,
+        "PermissionDenied": _TOOLS,
         "SessionStart": "",
+        "PostCompact": "",
         "UserPromptSubmit": "",
         "Stop": "",
         "StopFailure": "",
@@ -33,6 +42,7 @@ PROGRAM = AgentProgram(
     # GROK_AGENT is missing on purpose: people set it too, to choose an agent definition.
     session_variables=("GROK_SESSION_ID",),
     subagents_have_session_ids=True,
+    is_typed=_is_typed,
     resume="grok --resume {session} {prompt}",
     rank=7,
 )

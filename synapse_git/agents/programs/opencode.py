@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.agents.agent_program import AgentProgram, ChildCommand
+
+
+def _is_typed(command: ChildCommand) -> bool:
+    """Only its shell mode evaluates the command in a login shell."""
+    return "-l" in command.line and command.has_script_with('cd -- "$1"', "eval ")
+
 
 PROGRAM = AgentProgram(
     name="opencode",
@@ -16,6 +22,7 @@ PROGRAM = AgentProgram(
     off_variables=("OPENCODE_PURE",),
     session_variables=("OPENCODE_SESSION_ID",),
     marker_variables=("OPENCODE",),
+    is_typed=_is_typed,
     resume="opencode --session {session} --prompt {prompt}",
     rank=6,
 )

@@ -2,7 +2,14 @@
 
 from __future__ import annotations
 
-from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.agents.agent_program import AgentProgram, ChildCommand
+
+
+def _is_typed(command: ChildCommand) -> bool:
+    """Only a tool's shell has the session's id. During a turn, an extension's commands look like the person's."""
+    is_from_pi = "PI_CODING_AGENT" in command.variables
+    return command.is_idle and is_from_pi and "PI_SESSION_ID" not in command.variables
+
 
 PROGRAM = AgentProgram(
     name="pi",
@@ -15,6 +22,7 @@ PROGRAM = AgentProgram(
     project_note="Pi skips a project's extensions until you trust the project. It asks at its next start.",
     session_variables=("PI_SESSION_ID",),
     marker_variables=("PI_CODING_AGENT",),
+    is_typed=_is_typed,
     resume="pi --session {session} {prompt}",
     rank=8,
 )

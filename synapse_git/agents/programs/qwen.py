@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from synapse_git.agents.agent_program import COMMENTS, TIMEOUT_S, AgentProgram, Entry, command_group
+from synapse_git.agents.agent_program import COMMENTS, TIMEOUT_S, AgentProgram, ChildCommand, Entry, command_group
 
 _TOOLS = "^(edit|write_file|notebook_edit|run_shell_command|monitor|enter_worktree|exit_worktree|mcp__.*)$"
 _MANAGED = "/Library/Application Support/QwenCode" if sys.platform == "darwin" else "/etc/qwen-code"
@@ -17,6 +17,11 @@ def _entry(event: str, command: str, tools: str) -> Entry:
     return entry
 
 
+def _is_typed(command: ChildCommand) -> bool:
+    """Only its shell mode saves the last directory."""
+    return command.has_script_with("__code=$?; pwd > ", "shell_pwd_")
+
+
 PROGRAM = AgentProgram(
     name="qwen",
     title="Qwen Code",
@@ -25,7 +30,7 @@ PROGRAM = AgentProgram(
     project=".qwen/settings.json",
     home_variables={"QWEN_HOME": ""},
     events={
-        "PreToolUse": _TOOLS,
+        "PreToolUse": f"{_TOOLS}|^agent$",
         "PostToolUse": _TOOLS,
         "PostToolUseFailure": _TOOLS,
         "SessionStart": "",
@@ -45,6 +50,7 @@ PROGRAM = AgentProgram(
     off_variables=("QWEN_CODE_SIMPLE", "QWEN_CODE_SAFE_MODE"),
     session_variables=("QWEN_CODE_SESSION_ID",),
     marker_variables=("QWEN_CODE",),
+    is_typed=_is_typed,
     resume="qwen --resume {session} --prompt-interactive {prompt}",
     rank=9,
 )
