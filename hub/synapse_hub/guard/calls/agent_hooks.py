@@ -13,10 +13,12 @@ from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
 from synapse_git.base.errors import AnotherHub, SynapseError
 from synapse_git.client.hook_protocol import ATTENDED, WAIT
 from synapse_git.repo import git
-from synapse_hub.guard.calls import unchecked
+from synapse_hub.guard.calls import copied_work, unchecked
 from synapse_hub.guard.calls.displaced_hooks import DisplacedHooks
 from synapse_hub.guard.calls.first_visits import FirstVisits
+from synapse_hub.guard.calls.hidden_worktrees import HiddenWorktrees
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.notices import worktree_drift
 from synapse_hub.guard.calls.notices.news import News
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.repeated_hooks import RepeatedHooks
@@ -24,10 +26,11 @@ from synapse_hub.guard.calls.session_events import SessionEvents
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import Action
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.dialects import dialect_of
+from synapse_hub.guard.dialects import dialect_of, short_denials
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, UnknownSender, decode, encode
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions import terminals
 from synapse_hub.guard.shell.parser import TooComplex
 from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.transport.hook_call import HookCall
@@ -54,7 +57,9 @@ class AgentHooks:
         news: News,
         guard_log: GuardLog,
     ) -> None:
+        self._guard = guard
         self._checkouts = guard.checkouts
+        self._hidden = HiddenWorktrees()
         self._after_commit = after_commit
         self._sessions = sessions
         self._calls = calls
@@ -109,12 +114,17 @@ class AgentHooks:
             raise UnknownSender(event.unreadable)
         event = event._replace(
             directory=real_directories.of(event.directory or hook.directory),
-            arguments=payload.get("toolArgs") or payload.get("tool_input"),
+            arguments=event.arguments or payload.get("toolArgs") or payload.get("tool_input"),
         )
         if event_name == WAIT:
             return self._begin_wait(event, hook, dialect) or encode({})
         if event.moment is Moment.REDUNDANT:
             return encode({})
+        if dialect.hides_worktrees and event.subagent:
+            event = self._in_own_worktree(event, hook)
+        if event.spawn:
+            self._hidden.expect(event, event.spawn)
+            return encode(dialect.allow())
         hearing, is_first = self._repeated.hear(harness, event)
         if not is_first and (refusal := hearing.refusal.result(AGENT_CHECK_DEADLINE_SECONDS)) is not None:
             return encode(_repeated_answer(dialect, event.moment, refusal))
@@ -126,6 +136,12 @@ class AgentHooks:
                 hearing.refusal.set_result(refusal)
         return encode(answer)
 
+    def _in_own_worktree(self, event: AgentEvent, hook: HookCall) -> AgentEvent:
+        event, possible = self._hidden.locate(event)
+        if possible and (agent := self._sessions.known_agent(event, hook)):
+            self._guard.sessions.made(agent, sorted(possible))
+        return event
+
     def _follow(self, event: AgentEvent, hook: HookCall, dialect: Dialect, event_name: str) -> _Answer:
         if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
             if agent := self._sessions.known_agent(event, hook):
@@ -135,6 +151,8 @@ class AgentHooks:
         git_settings.follow_agent(hook, event.directory)
         installed = list(self._first_visits.protect(event, hook))
         run = self._follow_comments(self._look_up(event, hook, dialect))
+        if event.is_in_copy:
+            copied_work.keep_writers(self._guard, run)
         if event.moment is Moment.PROMPT:
             self._news.before_turn(run)
         if event.moment is not Moment.BATCH_END:
@@ -190,15 +208,21 @@ class AgentHooks:
         author = self._sessions.identify(event, hook, home)
         self._after_commit.look_for_commits_of(author.name)
         attended, unattended = (hook.env.get(ATTENDED) == value for value in "10")
+        if event.prompts and dialect.headless_arguments:
+            attended = terminals.shows_chat(self._guard.sessions.pid_of(author.name), dialect)
+            event, unattended = event._replace(prompts=attended), False
         return HookRun(author, event, home, checkouts, attended, dialect.hookless, dialect.leaves_commands, unattended)
 
     def _before_tool(self, run: HookRun, dialect: Dialect) -> _Answer:
+        worktree_drift.check(self._notices, run)
         try:
             question = self._calls.begin(run)
         except Objection as objection:
             if not objection.is_logged:
                 self._log.refusal(run.agent, run.home, Action.EDIT, str(objection))
             refusal = f"synapse-git: {objection}\nNone of this call ran."
+            if short_denials.SEE_NEXT_RESULT in short_denials.shorten(refusal, dialect.max_reason):
+                self._notices.add(run.agent, f"synapse-git: An earlier call was refused: {objection}")
             return _Answer(dialect.deny(refusal), refusal)
         return _Answer(dialect.ask(f"synapse-git: {question}") if question else dialect.allow())
 

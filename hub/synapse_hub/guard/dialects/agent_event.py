@@ -6,6 +6,7 @@ import json
 import math
 import os
 import re
+import sys
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any, ClassVar, NamedTuple
@@ -28,6 +29,8 @@ _RUNNING = frozenset({"bash", "shell", "exec", "execute", "patch"})
 _OWN_NOTES = frozenset({"todo", "todos", "memory", "plan", "output", "kill", "stop", "await"})
 _CHANGING_ARGUMENTS = (*_QUOTING, "command", "cmd", "commands", "script", "file_text", "patch", "diff")
 _WORKTREE_ARGUMENTS = ("directory", "worktree_path", "worktreePath", "worktree", "path", "name")
+# Ends a question that the agent program may turn into a denial.
+IF_UNATTENDED = "If nobody can be asked, the user can type `synapse-git allow` before the call is repeated."
 
 
 class Moment(StrEnum):
@@ -38,6 +41,7 @@ class Moment(StrEnum):
 
     BEFORE = "before"
     AFTER = "after"
+    DECLINED = "declined"
     BATCH_END = "batch end"
     START = "start"
     PROMPT = "prompt"
@@ -62,6 +66,14 @@ class TaskKind(StrEnum):
 class BackgroundTask(NamedTuple):
     kind: TaskKind
     id: str
+
+
+class Spawn(NamedTuple):
+    """The tool ``call`` starts a subagent: in ``directory``, or else in a new worktree if it ``is_isolated``."""
+
+    call: str
+    directory: str
+    is_isolated: bool
 
 
 class Malformed(ValueError):
@@ -94,6 +106,9 @@ class AgentEvent(NamedTuple):
     ``may_drop_answer``: the agent program may not pass this hook's answer on to the model.
     ``unreadable``: why we cannot tell what the tool changes; '' if we can, or it seems to change nothing.
     ``is_bad_call``: only this call is unreadable. We know its tool, and a model may misspell an argument.
+
+    ``names_directory``: ``directory`` is an argument of this call. ``hides_directory``: the command may run in another.
+    ``is_in_copy``: the agent program has made this worktree for the subagent, with copies of the uncommitted files.
     """
 
     harness: str
@@ -125,6 +140,10 @@ class AgentEvent(NamedTuple):
     may_drop_answer: bool = False
     unreadable: str = ""
     is_bad_call: bool = False
+    names_directory: bool = False
+    hides_directory: bool = False
+    is_in_copy: bool = False
+    spawn: Spawn | None = None
 
     @property
     def edited_paths(self) -> list[str]:
@@ -158,6 +177,13 @@ class Dialect:
     shown: ClassVar[str] = ""
     # Can a command run in another directory than the one that its hooks are told?
     hides_directory: ClassVar[bool] = False
+    # Are the hooks of a subagent in a worktree told the session's directory?
+    hides_worktrees: ClassVar[bool] = False
+    # The arguments with which it has no screen of its own. If it has any, it `prompts` only without them and in a
+    # terminal, since another client may say yes to everything.
+    headless_arguments: ClassVar[tuple[str, ...]] = ()
+    # How many characters of a denial or a question it passes on.
+    max_reason: ClassVar[int] = sys.maxsize
     # Can the next prompt be the first sign that the person has interrupted a turn?
     silent_at_interrupt: ClassVar[bool] = False
     # Does it begin a new chat, or exit after a turn, without reporting the end of the session?
@@ -236,7 +262,8 @@ class Dialect:
             where = text(given, "workdir", "working_directory", "dir_path", "directory", "cwd")
             directory = os.path.normpath(os.path.join(found.directory, where)) if where else found.directory
             background = tool.lower() == "monitor" or any(given.get(name) is True for name in _IN_BACKGROUND)
-            return found._replace(directory=directory, command=text(given, "command"), background=background)
+            found = found._replace(directory=directory, names_directory=bool(where))
+            return found._replace(command=text(given, "command"), background=background)
         if tool == "PowerShell" or tool.lower().startswith("mcp"):
             return _with_mcp_tool(found, tool, given)
         return with_unknown_tool(found, tool, given)

@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 
 from synapse_git.agents.programs.copilot import PROGRAM
 from synapse_hub.guard.dialects.agent_event import (
+    IF_UNATTENDED,
     PATCH,
     AgentEvent,
     Dialect,
@@ -95,8 +96,7 @@ class Copilot(Dialect):
 
     def ask(self, reason: str) -> dict[str, Any]:
         """Under ``-p`` and on autopilot this is a denial, and the hook cannot tell."""
-        hint = "If nobody can be asked, the user can type `synapse-git allow` before the call is repeated."
-        return {"permissionDecision": "ask", "permissionDecisionReason": f"{reason}\n{hint}"}
+        return {"permissionDecision": "ask", "permissionDecisionReason": f"{reason}\n{IF_UNATTENDED}"}
 
 
 class CopilotLikeClaude(Copilot):

@@ -8,23 +8,34 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from synapse_git.agents.programs.grok import PROGRAM
+from synapse_hub.guard.dialects import short_denials
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Malformed, Moment, text
 from synapse_hub.guard.dialects.claude import ClaudeShaped
 
 # Most members come in Claude Code's spelling too. These do not.
 _RENAMED = {"lastAssistantMessage": "last_assistant_message", "backgroundTasks": "background_tasks"}
 _STOPS_AT_EXIT = ("shutdown", "channel_closed")
+# In its always-approve mode, it takes a decision to ask for a yes.
+_ASKING_MODES = ("default",)
 _FILE_PATH = re.compile(r'[{,]\s*"file_path":\s*("(?:[^"\\]|\\.)*")')
 
 
 class Grok(ClaudeShaped):
     program = PROGRAM
-    moments: ClassVar[Mapping[str, Moment]] = {**ClaudeShaped.moments, "StopCancelled": Moment.INTERRUPT}
-    edits: ClassVar[Mapping[str, str]] = {"search_replace": "file_path", "write": "file_path"}
+    moments: ClassVar[Mapping[str, Moment]] = {
+        **ClaudeShaped.moments,
+        "StopCancelled": Moment.INTERRUPT,
+        "PermissionDenied": Moment.DECLINED,
+        "PostCompact": Moment.START,
+    }
+    edits: ClassVar[Mapping[str, str]] = dict.fromkeys(("search_replace", "write", "hashline_edit"), "file_path")
     shells = ("run_terminal_command", "monitor")
     reads_at_start = False
     reads_at_prompt = False
     shown = ""
+    headless_arguments = ("-p", "--single", "--prompt-json", "--prompt-file", "agent")
+    max_reason = 256
+    silent_at_new_chat = True
     silent_at_interrupt = True  # a prompt that replaces a running turn, or any interrupt in Claude Code's hooks
 
     def has_sent(self, payload: Mapping[str, Any]) -> bool:
@@ -39,12 +50,38 @@ class Grok(ClaudeShaped):
             return found._replace(moment=Moment.REDUNDANT)
         if payload.get("isBackgrounded") is True:
             found = found._replace(background=True)
+        if event == "PostCompact":
+            found = found._replace(source="compact")
+        if found.prompt.startswith("<system-reminder>"):  # its own report, as of a background command
+            found = found._replace(prompt="")
         if payload.get("subagentType"):  # a subagent has a session of its own, and does not say whose it is
-            return found._replace(session="", subagent=found.session)
-        return found
+            is_in_copy = f"subagent-{found.session}" in found.directory.split("/")
+            return found._replace(session="", subagent=found.session, is_in_copy=is_in_copy)
+        asks = payload.get("permission_mode") in _ASKING_MODES
+        return found._replace(prompts=asks and found.moment is Moment.BEFORE)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        if tool == "hashline_edit":
+            given = _as_plain_edit(given)
+            found = found._replace(arguments=given)
         return super().with_tool(found, f"mcp__{tool}" if "__" in tool else tool, given)
+
+    def deny(self, reason: str) -> dict[str, Any]:
+        return super().deny(short_denials.shorten(reason, self.max_reason))
+
+
+def _as_plain_edit(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Convert the input of ``hashline_edit``. Only the content of a ``write`` is the whole file.
+
+    Its other operations name lines by hashes, so their result is not known beforehand.
+    """
+    path = text(given, "file_path")
+    match given.get("edits"):
+        case [{"op": "write", "content": str(content)}]:
+            return {"file_path": path, "content": content}
+        case None:
+            return dict(given)
+    return {"file_path": path, "edits": []}
 
 
 def _start_of_input(start: str) -> dict[str, Any]:

@@ -7,7 +7,15 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from synapse_git.agents.programs.qwen import PROGRAM
-from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment, text, worktree_removal
+from synapse_hub.guard.dialects.agent_event import (
+    IF_UNATTENDED,
+    AgentEvent,
+    Moment,
+    Spawn,
+    table,
+    text,
+    worktree_removal,
+)
 from synapse_hub.guard.dialects.claude import ClaudeShaped
 
 _TRANSCRIPT = re.compile(r"/projects/[^/]+/chats/[^/]+\.jsonl$")
@@ -21,6 +29,8 @@ class Qwen(ClaudeShaped):
         "notebook_edit": "notebook_path",
     }
     shells = ("run_shell_command", "monitor")
+    hides_worktrees = True
+    headless_arguments = ("-p", "--prompt", "--input-format", "--experimental-acp")
     silent_at_interrupt = True
     silent_at_exit = True  # under `qwen -p`
 
@@ -30,11 +40,18 @@ class Qwen(ClaudeShaped):
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
         # Its list of background tasks does not say of which kind they are.
         found = super().read(payload, event)._replace(left_running=None)
+        if found.moment is Moment.BEFORE and payload.get("tool_name") == "agent":
+            given = table(payload, "tool_input")
+            is_isolated = given.get("isolation") == "worktree"
+            return found._replace(spawn=Spawn(text(payload, "tool_call_id"), text(given, "working_dir"), is_isolated))
+        if found.moment is Moment.BEFORE:  # a subagent in the background cannot ask
+            return found._replace(prompts=not found.subagent)
         if found.moment is not Moment.PROMPT:
             return found
         if not found.prompt:  # it runs this hook again whenever it sends the results of tools
-            return found._replace(moment=Moment.REDUNDANT)
-        return found._replace(prompt=text(payload, "submitted_prompt") or found.prompt)
+            return found._replace(moment=Moment.BATCH_END)
+        # No call runs any more, and no hook has reported one that the person declined.
+        return found._replace(prompt=text(payload, "submitted_prompt") or found.prompt, ran_s=0.0)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         if tool == "enter_worktree":  # as a tool that may write anything, it is credited with the worktree
@@ -44,6 +61,10 @@ class Qwen(ClaudeShaped):
             worktree = f".qwen/worktrees/{text(given, 'name')}"
             return found._replace(command=worktree_removal(worktree, forced=given.get("discard_changes") is True))
         return super().with_tool(found, tool, given)
+
+    def ask(self, reason: str) -> dict[str, Any]:
+        """With a prompt as its only argument it is headless too, and this is a denial."""
+        return super().ask(f"{reason}\n{IF_UNATTENDED}")
 
 
 DIALECT = Qwen()

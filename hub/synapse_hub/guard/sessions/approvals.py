@@ -6,6 +6,7 @@ No hook reports the answer to a prompt. A call that was answered with one has a 
 from __future__ import annotations
 
 import logging
+import sys
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Protocol
@@ -46,12 +47,21 @@ class ApprovalBeforeCall:
     ``attended``: a person is known to see the agent's prompts. ``unattended``: it is known that nobody does, so the
     agent reads a prompt as a denial. If neither is known, the prompt has to serve both.
     ``is_single``: the call is one command or edit. ``questions``: what needs a yes.
+    ``max_prompt``: how many characters the agent program shows. A longer question waits for ``allow``.
     """
 
     def __init__(
-        self, env: Mapping[str, str], call: RunningCall, *, attended: bool, unattended: bool, is_single: bool
+        self,
+        env: Mapping[str, str],
+        call: RunningCall,
+        *,
+        attended: bool,
+        unattended: bool,
+        is_single: bool,
+        max_prompt: int = sys.maxsize,
     ) -> None:
         self._is_single = is_single
+        self._max_prompt = max_prompt
         self._env = env
         self._unattended = unattended
         self._for_agent: dict[str, str] = {}
@@ -78,7 +88,8 @@ class ApprovalBeforeCall:
 
     def refuse_unless_prompted(self) -> None:
         """If the agent cannot ask its questions, have the call wait for ``allow``. Raises: Objection."""
-        if self.questions and not self.has_yes() and not self._call.prompts:
+        can_ask = self._call.prompts and len(f"synapse-git: {self.prompt}") <= self._max_prompt
+        if self.questions and not self.has_yes() and not can_ask:
             for_agent = [self._for_agent.get(question, question) for question in self.questions]
             raise self._objection("\n".join(self.questions), "\n".join(for_agent))
 

@@ -81,9 +81,11 @@ class Sessions:
 
     def made(self, agent: str, roots: Sequence[str]) -> None:
         """A command of ``agent`` has made these worktrees."""
-        if roots:
-            session = self._get(top(agent))
-            self.put(session._replace(made=(*session.made, *roots)))
+        for root in roots:
+            with self.turn:
+                session = self._get(top(agent))
+                if root not in session.made:
+                    self.put(session._replace(made=(*session.made, root)))
 
     def is_live(self, agent: str) -> bool:
         """Has the session of ``agent`` not ended? A chosen name counts as live until a hook reports its end."""

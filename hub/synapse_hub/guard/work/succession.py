@@ -18,13 +18,11 @@ from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.sessions import terminals
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
-
-# In a terminal an agent shows one chat at a time, unless one of these arguments makes it a server.
-_SERVING = frozenset({"serve", "web", "acp", "app-server", "mcp-server", "--acp", "--server", "--headless"})
 
 log = logging.getLogger("synapse_hub")
 
@@ -85,7 +83,7 @@ class Succession:
         process, _ = agent_names.process_of(pid)
         others = [one for one in self._sessions.known() if process and one.pid == process and one.id]
         idle = [one for one in others if one.id != event.session and self._is_idle(one.name)]
-        if idle and processes.has_terminal(process) and _SERVING.isdisjoint(processes.command_line(process)):
+        if idle and terminals.shows_chat(process, DIALECTS[event.harness]):
             for one in idle:
                 self._ends.end(one.name)
 

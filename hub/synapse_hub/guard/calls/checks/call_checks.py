@@ -21,7 +21,6 @@ from synapse_hub.guard.calls.records.staging_notes import GitSteps
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import is_decided
-from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_states
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, at_stake, decide
@@ -86,8 +85,7 @@ class CallChecks:
         try:
             kept_edits = self._judge(scene, intent, findings, git_steps, approval, hookless=run.hookless)
         except Objection as objection:
-            hides_directory = DIALECTS[event.harness].hides_directory
-            if hides_directory and any(step.directory == event.directory for _, step in git_steps):
+            if event.hides_directory and any(step.directory == event.directory for _, step in git_steps):
                 raise Objection(f"{objection}\n{advice.OTHER_DIRECTORY}", is_logged=objection.is_logged) from None
             raise
         approval.refuse_unless_prompted()

@@ -1,0 +1,45 @@
+"""Keep the writers of the uncommitted files that Grok Build copies into a subagent's new worktree."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from synapse_git.history.storage.records import FileState
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.registry import top
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+
+def keep_writers(guard: Guard, run: HookRun) -> None:
+    """Call this at each hook in such a worktree. It acts at the first, before any tool. Raises: CheckoutError."""
+    session, copy = top(run.agent), run.home
+    known = guard.sessions.get(session)
+    if not copy or not known or copy.root in known.made:
+        return
+    for root in known.places:
+        source = run.checkouts.around(root)
+        if source and source.common_dir == copy.common_dir and source.root != copy.root:
+            _copy_owners(guard.work.checkout(source), guard.work.checkout(copy))
+    guard.sessions.made(session, [copy.root])
+
+
+def _copy_owners(source: WatchedCheckout, copy: WatchedCheckout) -> None:
+    source.sync(thorough=True)
+    store = copy.recorder.store
+    with copy.lock:
+        copy.sync(thorough=True)
+        with store.transaction():
+            for path, state in store.files(copy.recorder.id).items():
+                original = store.file(source.recorder.id, path)
+                if original and _is_same_change(original, state):
+                    store.put_file(copy.recorder.id, path, replace(state, ownership=original.ownership))
+        copy.version += 1
+    copy.wake()
+
+
+def _is_same_change(original: FileState, copied: FileState) -> bool:
+    if original.base != copied.base or original.copy.outdated:
+        return False
+    are_deleted = not original.copy.mode and not copied.copy.mode
+    return are_deleted or (bool(copied.copy.blob) and original.copy.blob == copied.copy.blob)
