@@ -114,7 +114,8 @@ class AgentHooks:
             raise UnknownSender(event.unreadable)
         event = event._replace(
             directory=real_directories.of(event.directory or hook.directory),
-            arguments=event.arguments or payload.get("toolArgs") or payload.get("tool_input"),
+            hides_directory=dialect.hides_directory,
+            arguments=payload.get("toolArgs") or payload.get("tool_input"),
         )
         if event_name == WAIT:
             return self._begin_wait(event, hook, dialect) or encode({})

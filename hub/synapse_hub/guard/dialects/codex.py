@@ -46,7 +46,7 @@ class Codex(ClaudeShaped):
         return "turn_id" in payload or transcript is None or os.path.basename(str(transcript)).startswith("rollout-")
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
-        hook_event = super().read(payload, event)._replace(hides_directory=True)
+        hook_event = super().read(payload, event)
         never_asks = payload.get("permission_mode", _NEVER_ASKS) == _NEVER_ASKS
         return hook_event._replace(unasked=never_asks and hook_event.moment is Moment.BEFORE and not hook_event.edits)
 

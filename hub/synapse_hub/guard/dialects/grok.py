@@ -61,27 +61,14 @@ class Grok(ClaudeShaped):
         return found._replace(prompts=asks and found.moment is Moment.BEFORE)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
-        if tool == "hashline_edit":
-            given = _as_plain_edit(given)
-            found = found._replace(arguments=given)
-        return super().with_tool(found, f"mcp__{tool}" if "__" in tool else tool, given)
+        found = super().with_tool(found, f"mcp__{tool}" if "__" in tool else tool, given)
+        match given.get("edits"):
+            case [{"op": "write"}]:  # `hashline_edit` replaces the whole file
+                return found._replace(exact=False)
+        return found
 
     def deny(self, reason: str) -> dict[str, Any]:
         return super().deny(short_denials.shorten(reason, self.max_reason))
-
-
-def _as_plain_edit(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Convert the input of ``hashline_edit``. Only the content of a ``write`` is the whole file.
-
-    Its other operations name lines by hashes, so their result is not known beforehand.
-    """
-    path = text(given, "file_path")
-    match given.get("edits"):
-        case [{"op": "write", "content": str(content)}]:
-            return {"file_path": path, "content": content}
-        case None:
-            return dict(given)
-    return {"file_path": path, "edits": []}
 
 
 def _start_of_input(start: str) -> dict[str, Any]:

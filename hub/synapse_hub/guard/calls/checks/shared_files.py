@@ -29,7 +29,7 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.intent import edit_preview, sed_preview
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.calls.intent.edit_preview import Replace, Touched
+from synapse_hub.guard.calls.intent.edit_preview import Overwrite, Touched
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.claim_passing import ClaimPassing
 from synapse_hub.guard.claims.line_claims import certain_agents
@@ -130,7 +130,7 @@ class SharedFiles:
             raise self._objection(agent, file, others, why, way)
         content = edit_preview.result(lines, edit)
         touched = self._touched(agent, file, lines, content, dict)
-        quotes = all(isinstance(step, Replace) for step in edit)
+        quotes = not any(isinstance(step, Overwrite) for step in edit)
         if quotes and touched:
             moved = self._copied(agent, file, lines, content)
             touched = [line for line in touched if line.removed or line.text not in moved]

@@ -28,6 +28,7 @@ _TYPOGRAPHY = str.maketrans(
     | dict.fromkeys("\u201c\u201d\u201e\u201f", '"')
     | dict.fromkeys("\u2010\u2011\u2012\u2013\u2014\u2015\u2212", "-")
 )
+_ANCHOR = re.compile(r"([1-9]\d{0,9}):")
 _BLANKS = re.compile(r"[^\S\n]+")
 
 
@@ -42,7 +43,15 @@ class Overwrite(NamedTuple):
     content: str
 
 
-Step = Replace | Overwrite
+class Splice(NamedTuple):
+    """The lines from index ``start`` up to ``end`` become ``new``. The tool checks them by their hashes."""
+
+    start: int
+    end: int
+    new: str
+
+
+Step = Replace | Overwrite | Splice
 
 
 class Touched(NamedTuple):
@@ -67,7 +76,10 @@ def steps(arguments: object, is_this_file: Callable[[str], bool]) -> list[Step] 
         return None
     own = [part for part in parts if (path := _text(part, ["filePath"])) is None or is_this_file(path)]
     found = [step for step in map(_step, own) if step is not None]
-    return found if len(found) == len(own) else None
+    if len(found) != len(own):
+        return None
+    # Splices count lines in the original, so they are applied from the bottom up.
+    return sorted(found, key=lambda step: -step.start if isinstance(step, Splice) else 0)
 
 
 def deletes(arguments: object, is_this_file: Callable[[str], bool]) -> bool:
@@ -143,6 +155,10 @@ def _applied(step: Step, content: bytes) -> bytes:
 
     if isinstance(step, Overwrite):
         return encoded(step.content)
+    if isinstance(step, Splice):
+        lines = list(line_matching.split(content))
+        lines[step.start : step.end] = [encoded(step.new)]
+        return b"".join(lines)
     old, new = encoded(step.old), encoded(step.new)
     if old in content:
         return content.replace(old, new)
@@ -177,10 +193,23 @@ def _step(given: Mapping[str, Any]) -> Step | None:
     old, new, whole = _text(given, _OLD), _text(given, _NEW), _text(given, _WHOLE)
     if old:
         return Replace(old, new or "")
-    if "insert_line" in given:
+    if given.get("op") == "replace":
+        return _splice(given, whole or "")
+    if "insert_line" in given or given.get("op") == "insert_after":
         return Replace("", "")
     content = new if old == "" else whole
     return None if content is None else Overwrite(content)
+
+
+def _splice(given: Mapping[str, Any], new: str) -> Splice | None:
+    """Read a replacement of Grok Build's ``hashline_edit``, whose anchors are ``LINE:HASH``."""
+    first = _ANCHOR.match(_text(given, ["anchor"]) or "")
+    last = _ANCHOR.match(_text(given, ["end_anchor", "anchor"]) or "")
+    if not first or not last:
+        return None
+    if new and not new.endswith("\n"):
+        new += "\n"
+    return Splice(int(first[1]) - 1, int(last[1]), new)
 
 
 def _patch_steps(patch: str, is_this_file: Callable[[str], bool]) -> list[Step] | None:
