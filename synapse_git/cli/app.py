@@ -240,6 +240,8 @@ def _fail(error: SynapseError, context: Context) -> int:
         quiet = [one for one in error.problem.get("conflicts") or [] if one.get("quiet_s")]
         if quiet and not agent_names.by_agent(context.env):
             output.message("\n".join(map(texts.takeover, quiet)))
+        if error.reason in ("NOT_OWNER", "NOT_AUTHORISED") and (hint := agent_names.if_typed(context.env)):
+            output.message(hint.strip())
     return error.exit_status
 
 

@@ -87,6 +87,10 @@ class OpenCalls:
         """No hook will report the end of the open calls of ``agent``. See `ToolCall.abandon`."""
         self._abandon(self._keys(agent, subagents=subagents))
 
+    def decline(self, run: HookRun) -> None:
+        """The agent's program reports that this call will not run."""
+        self._abandon([(run.agent, call_id(run.event))])
+
     def interrupt(self, agent: str, at: float) -> None:
         """As `abandon`, for the calls that ``agent`` had open when the person stopped it at that Unix time."""
         earlier = [key for key in self._keys(agent) if not (call := self._calls.get(key)) or call.began < at]

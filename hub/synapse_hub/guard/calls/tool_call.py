@@ -36,6 +36,7 @@ from synapse_hub.guard.calls.records.running_record import RunningRecords
 from synapse_hub.guard.calls.records.snapshot import Snapshot
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
@@ -121,6 +122,7 @@ class ToolCall:
             attended=run.attended,
             unattended=run.unattended,
             is_single=len(intent.commands) <= 1,
+            max_prompt=DIALECTS[event.harness].max_reason,
         )
         named = run.checkouts.locate(intent.named)
         if intent.is_edit:

@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
+from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, processes, texts
 from synapse_git.base.errors import AnotherHub, SynapseError
 from synapse_git.repo import checkout, git, guard_settings, lfs
@@ -71,7 +72,10 @@ class GitHooks:
         except Objection as objection:
             said, self.refused = self.refused, (call.pid, str(objection))
             # Git runs both the configured hook and the one in the hooks directory. Print the refusal only once.
-            return "no" if said == self.refused else f"no\nsynapse-git: {objection}"
+            if said == self.refused:
+                return "no"
+            hint = agent_names.if_typed({**call.env, **self._guard.sessions.env}, call.pid)
+            return f"no\nsynapse-git: {objection}{hint}"
         except AnotherHub:
             return ""
         except SynapseError as error:

@@ -16,7 +16,6 @@ from synapse_hub.guard.calls.intent import call_kinds
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent.call_steps import steps_of
-from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.named_paths import relative, resolved
@@ -53,7 +52,7 @@ class HistoryRecord:
             worktrees,
             reached=_worktrees_of([here.root for here in places], worktrees),
             usual=_worktrees_of([event.directory, *usual], worktrees),
-            hides_directory=DIALECTS[event.harness].hides_directory,
+            hides_directory=event.hides_directory,
         )
         steps = steps_of(intent, event.arguments, around) if places else None
         call = Call(
