@@ -194,24 +194,27 @@ is_ours() {
     return 1
 }
 
-# each_help_file DO: DO FILE WORD… for each file that shells and `man` look for, with the command that prints it.
-each_help_file() {
-    data=${home%/*}
-    "$1" "$data/bash-completion/completions/synapse-git" completion bash
-    "$1" "$data/zsh/site-functions/_synapse-git" completion zsh
-    "$1" "$data/fish/vendor_completions.d/synapse-git.fish" completion fish
-    "$1" "$HOME/.local/share/man/man1/synapse-git.1" help --man
-    "$1" "$HOME/.local/share/man/man1/git-synapse.1" help --man
-}
-
+# Writes the manual page and the completion scripts as `setup` does, which keeps a user's own.
 write_help() {
-    file=$1
-    shift
-    mkdir -p "${file%/*}"
-    "$bin/synapse-git" "$@" >"$file"
+    step "writing the manual page, and completion for bash, zsh and fish"
+    quietly "$environment/bin/python" -I -X utf8 -c 'import os
+from synapse_git.cli import app
+from synapse_git.cli.admin import help_files
+written = help_files.install(app.program, os.environ)
+for path in help_files.paths(os.environ):
+    if path not in written:
+        print(f"      kept {path}, which is not ours or was edited")'
+    cat "$log"
 }
 
-remove_help() { rm -f "$1"; }
+# Uses the checkout's code, since an older installed release cannot tell its files from a user's.
+remove_help() {
+    "$environment/bin/python" -I -B -c 'import os, sys
+sys.path.insert(0, sys.argv[1])
+from synapse_git.cli.admin import help_files
+help_files.uninstall(os.environ)' "$checkout" 2>/dev/null ||
+        step "could NOT remove the manual page and completion. Install again, then run './install.sh --uninstall'"
+}
 
 check_links() {
     for name in synapse-git git-synapse; do
@@ -244,8 +247,7 @@ install_program() {
     quietly "$environment/bin/python" -I -m compileall -q -j 0 "$environment/lib"
     for name in synapse-git git-synapse; do ln -sf "$environment/bin/$name" "$bin/$name"; done
     step "linked synapse-git and git-synapse into $bin"
-    each_help_file write_help
-    step "wrote the manual page, and completion for bash, zsh and fish"
+    write_help
     case ${SHELL:-} in
     */zsh) say "      zsh finds it with this line in ~/.zshrc, before compinit:  fpath+=('${home%/*}/zsh/site-functions')" ;;
     esac
@@ -354,7 +356,7 @@ uninstall_program() {
             step "removed $bin/$name"
         fi
     done
-    if [ -n "$removed" ]; then each_help_file remove_help; fi
+    if [ -n "$removed" ]; then remove_help; fi
     if [ "$by" = pipx ] && [ -d "$environment" ]; then quietly pipx uninstall synapse-git; fi
     for made in "$environment" "$home"; do
         rmdir "$made/repositories" 2>/dev/null || true # what is left there may be hooks of other tools

@@ -138,6 +138,30 @@ def test_a_program_of_that_name_is_left_alone(newcomer: Box) -> None:
     assert program.read_text() == "mine\n"
 
 
+def test_completion_files_that_are_not_ours_outlive_install_and_uninstall(newcomer: Box, box: Box) -> None:
+    _stub(newcomer, "uv", _OFFLINE_UV.format(dependencies=sysconfig.get_path("purelib")))
+    share = newcomer.home / ".local/share"
+    written = newcomer.write("bash-completion/completions/synapse-git", "# mine\n", cwd=share)
+    script = box.done("synapse-git", "completion", "zsh").replace("\n", " sg\n", 1)
+    edited = newcomer.write("zsh/site-functions/_synapse-git", script, cwd=share)
+    linked = share / "fish/vendor_completions.d/synapse-git.fish"
+    linked.parent.mkdir(parents=True)
+    linked.symlink_to(newcomer.write("dotfiles/sg.fish", "# linked\n", cwd=newcomer.home))
+    page = newcomer.write("man/man1/synapse-git.1", ".TH SYNAPSE-GIT 1 of an older release\n", cwd=share)
+    before = {file: file.read_text() for file in (written, edited, linked)}
+
+    told = newcomer.done("./install.sh", timeout_s=300)
+    assert page.read_text() == box.done("synapse-git", "help", "--man")
+    for file, text in before.items():
+        assert file.read_text() == text and f"kept {file}," in told
+
+    newcomer.stop_hub()
+    shutil.rmtree(newcomer.state, ignore_errors=True)  # or `uninstall --all` would do the script's job
+    assert "could NOT" not in newcomer.done("./install.sh", "--uninstall")
+    assert not page.exists() and linked.is_symlink()
+    assert {file: file.read_text() for file in before} == before
+
+
 # Stands in for a Python whose pip goes on only once its first step has been shown, and then fails.
 _SLOW_PIP = """
 case "$*" in

@@ -12,7 +12,7 @@ from typing import Protocol
 from synapse_git.base import files, hub_process, texts
 from synapse_git.cli.admin import completion_scripts
 
-# By shell: its script below the data directory. install.sh writes the same files.
+# By shell: its script below the data directory.
 _SCRIPTS = {
     "bash": "bash-completion/completions/synapse-git",
     "zsh": "zsh/site-functions/_synapse-git",
@@ -42,6 +42,11 @@ def install(program: Documented, env: Mapping[str, str]) -> list[str]:
         os.makedirs(os.path.dirname(path), exist_ok=True)
         files.write(path, f"{contents[path]}\n".encode(), 0o644)
     return written
+
+
+def paths(env: Mapping[str, str]) -> list[str]:
+    """Where the files belong. install.sh names those that `install` has left alone."""
+    return [*_pages(env), *_scripts(env).values()]
 
 
 def existing(env: Mapping[str, str]) -> list[str]:
