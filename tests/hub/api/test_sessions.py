@@ -16,11 +16,18 @@ from typing import Any, Self
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from websockets.exceptions import ConnectionClosed
+from websockets.frames import Frame, Opcode
 from websockets.sync.client import connect
 
-from synapse_git.base.constants import IDENTITY_CLOSE_CODE, MIN_SECRET_CHARACTERS, NAME_OWNED_CLOSE_CODE
+from synapse_git.base.constants import (
+    FRAMES_PER_SECOND,
+    IDENTITY_CLOSE_CODE,
+    MIN_SECRET_CHARACTERS,
+    NAME_OWNED_CLOSE_CODE,
+)
 from tests.faults.served import JSON, Served, ask
 from tests.support.stopwatch import Stopwatch
+from tests.support.waiting import until
 
 _PATIENCE_S = 10.0
 
@@ -228,29 +235,37 @@ def test_a_session_that_never_says_whose_it_is_is_cut(hub: Served) -> None:
         assert silent.code() == IDENTITY_CLOSE_CODE and stopwatch.elapsed_s() < 8
 
 
-def test_floods_cost_the_others_nothing(hub: Served) -> None:
-    """Who sends without end comes to a stand or is cut, and others are answered all the while."""
-    stop = threading.Event()
+def test_a_flood_is_throttled_and_then_cut_off_while_others_get_answers(hub: Served) -> None:
+    frame = Frame(Opcode.TEXT, b'{"type": "presence"}').serialize(mask=True)
+    per_second = int(FRAMES_PER_SECOND)
+    with Voice(hub) as eve, Voice(hub) as ana, hub.line(_PATIENCE_S) as line:
+        eve.register("eve8")
+        ana.register("ana8")
 
-    def flood() -> None:
-        with Voice(hub) as eve, suppress(ConnectionClosed, OSError):
-            eve.register(f"eve{threading.get_ident()}")
-            eve.socket.settimeout(1.0)
-            while not stop.is_set():
-                eve.say("presence")
+        def others_are_answered_at() -> float:
+            assert ask(line, "/v2/claims")["http"] == 200
+            ana.say("presence")
+            return ana.hear("presence")["now"]
 
-    with ThreadPoolExecutor(3) as crowd:
-        flooding = [crowd.submit(flood) for _ in range(3)]
-        try:
-            with Voice(hub) as ana, hub.line(_PATIENCE_S) as line:
-                ana.register("ana8")
-                for _ in range(20):
-                    assert ask(line, "/v2/claims")["http"] == 200
-                    ana.say("presence")
-                    ana.hear("presence")
-        finally:
-            stop.set()
-        assert len(flooding) == 3
+        def others_overtake_a_burst() -> bool:
+            eve.socket.sendall(frame * per_second)
+            answered_at = others_are_answered_at()
+            answers = [eve.hear("presence") for _ in range(per_second)]
+            return answered_at < answers[-1]["now"]
+
+        # The frames of two seconds pass at once, so those of three take a second.
+        began = time.monotonic()
+        for _ in range(3 * per_second):
+            eve.say("presence")
+            eve.hear("presence")
+        assert time.monotonic() - began > 0.9
+        until(others_overtake_a_burst, 3 * _PATIENCE_S)
+
+        with suppress(OSError):  # it may be cut off before it has sent all
+            eve.socket.sendall(frame * 20 * per_second)
+        assert others_are_answered_at()
+        assert eve.code() == 0
+        assert others_are_answered_at()
 
 
 def test_a_hundred_contend_for_one_name(hub: Served) -> None:
