@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import logging
 import os
 import secrets
@@ -174,11 +175,10 @@ class Listening:
         except (OSError, ValueError) as error:
             where, why = self._team.settings.listen, getattr(error, "strerror", None) or str(error)
             self._team.closed = {**self._team.closed, "listen": why}  # so that it is retried
-            raise Rejected(
-                "INVALID_REQUEST",
-                f"cannot listen at {where}: {why}",
-                "Name an address of this machine and a free port: --listen HOST:PORT",
-            ) from None
+            fix = "Name an address of this machine and a free port: --listen HOST:PORT"
+            if isinstance(error, OSError) and error.errno == errno.EADDRNOTAVAIL:
+                fix += ". Behind NAT, listen at the private address, and join at the public one"
+            raise Rejected("INVALID_REQUEST", f"cannot listen at {where}: {why}", fix) from None
         if (place := self._team.settings.listen) is None:
             raise Rejected(
                 "INVALID_REQUEST",

@@ -200,9 +200,17 @@ class Follower:
             self.following = False
             self.tried.set()
             pause_s = _FIRST_PAUSE_S if self.heard_at != heard_before else pause_s
-            await asyncio.sleep(pause_s * random.uniform(0.5, 1.0))  # noqa: S311 - so that not all come at once
+            await self._pause(pause_s * random.uniform(0.5, 1.0))  # noqa: S311 - so that not all come at once
             holds = any(self._leases.of(self._name).own(self._hub.now())) or self._team.peers[self._name].also
             pause_s = min(2 * pause_s, _HOLDING_PAUSE_S if holds else FEED_RETRY_SECONDS)
+
+    async def _pause(self, pause_s: float) -> None:
+        """Wait before reconnecting. An answer to any request ends the wait, since the peer is back."""
+        answered = self._forwarder.next_answer(self._name)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(pause_s):
+                await asyncio.sleep(_FIRST_PAUSE_S)  # limits the retries if only the feed fails
+                await answered.wait()
 
     async def _connect(self) -> None:
         """One connection, for as long as it lasts. Raises: Unreachable."""
@@ -211,7 +219,7 @@ class Follower:
         # Where another hub may have taken over, silence is noticed sooner.
         silence_s = FEED_IDLE_SECONDS + OWNER_DEADLINE_SECONDS if client.peer.also else FEED_SILENCE_SECONDS
         sent = self._now()
-        with connection_errors():
+        with connection_errors(client.url):
             async with aclosing(await client.open(request, connect=OWNER_DEADLINE_SECONDS, read=silence_s)) as response:
                 if VERSION in response.headers:
                     self._team.hear_version(self._name, response.headers[VERSION])

@@ -80,6 +80,7 @@ class Forwarder:
         self._heartbeats: dict[str, asyncio.Task[Any]] = {}
         # The peers that have let a request time out and were not heard since, each with the error.
         self.timeouts: dict[str, str] = {}
+        self._next_answers: dict[str, asyncio.Event] = {}
 
     async def forward(self, owner: str, request: ForwardedRequest) -> Reply | Refusal:
         """The owner's answer; a refusal of this hub where there is none."""
@@ -214,6 +215,12 @@ class Forwarder:
     def note_heard(self, peer: str) -> None:
         """The peer has answered, or its feed has brought something."""
         self.timeouts.pop(peer, None)
+        if answered := self._next_answers.pop(peer, None):
+            answered.set()
+
+    def next_answer(self, peer: str) -> asyncio.Event:
+        """An event that is set when ``peer`` next answers a request."""
+        return self._next_answers.setdefault(peer, asyncio.Event())
 
 
 def _refused_change(owner: str, question: Question, reply: Reply) -> Reply | Refusal:

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from synapse_git.base import texts
+from synapse_git.base import texts, urls
 from synapse_git.base.constants import JOIN_TOKEN_SECONDS, OWNER_DEADLINE_SECONDS
 from synapse_git.views.replies.teams import MAX_INVITATION_S, MAX_INVITATION_USES
 from synapse_hub.core.commands import Body
@@ -150,9 +150,13 @@ async def certificate_at(url: str, fingerprint: bytes) -> str:
     try:
         found = await asyncio.to_thread(ssl.get_server_certificate, place, timeout=OWNER_DEADLINE_SECONDS)
     except (OSError, UnicodeError) as error:
+        if urls.is_loopback(url):
+            advice = "Keep a tunnel to the owner running on this machine"
+        else:
+            advice = "Check the firewall or VPN. If the owner is behind NAT, use its public address"
         raise CannotJoin(
-            f"no hub answers at {url}: {reason_of(error)}. On the owner, synapse-git team status says whether it runs "
-            "and where it listens; a firewall may be in between",
+            f"no hub answers at {url}: {reason_of(error)}. {advice}. "
+            "On the owner, synapse-git team status says whether it runs and where it listens",
             "OWNER_UNREACHABLE",
         ) from error
     certificate = ssl.PEM_cert_to_DER_cert(found)
@@ -184,7 +188,7 @@ async def apply_at(url: str, certificate: str, application: TeamAdmitBody) -> Ad
 
     target, trusted = f"{url.rstrip('/')}/v2/team/admit", client_context(certificate)
     try:
-        with connection_errors():
+        with connection_errors(url):
             async with httpx.AsyncClient(verify=trusted, timeout=OWNER_DEADLINE_SECONDS, trust_env=False) as http:
                 found = await http.post(target, headers=JSON, content=msgspec.json.encode(application))
         reply = read_reply(found.status_code, found.headers, found.content)

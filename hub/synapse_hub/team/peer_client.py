@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from synapse_git.base import urls
 from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_git.base.errors import REASONS
 from synapse_hub.core.refusals import Refusal
@@ -113,6 +114,11 @@ class PeerClient:
         except (ValueError, ssl.SSLError) as error:
             raise Unreachable(f"hub.toml holds no valid address of it: {error}") from error
 
+    @property
+    def url(self) -> str:
+        """The address that the next request goes to."""
+        return self._urls[0]
+
     def look_elsewhere(self) -> None:
         """Try its next address from now on."""
         self._urls.rotate(-1)
@@ -157,7 +163,7 @@ class PeerClient:
                 await asyncio.sleep(_TURN_S)
 
     async def _send(self, request: SignedRequest) -> Reply:
-        with connection_errors():
+        with connection_errors(self.url):
             response = await self.open(request)
             body = await response.aread()
         self._rollback.hear(self.name, response.headers.get(STAMP, ""))
@@ -174,7 +180,7 @@ class PeerClient:
         if heard := self._rollback.heard_of(self.name):
             request.headers[HEARD] = heard
         self._signer.sign(request, self.name, now=self._wall(), nonce=secrets.token_hex(12))
-        url, more = self._urls[0] + request.target, {"timeout": timeouts}
+        url, more = self.url + request.target, {"timeout": timeouts}
         asked = httpx.Request(request.method, url, headers=request.headers, content=request.body, extensions=more)
         return await self._transport.handle_async_request(asked)
 
@@ -193,22 +199,29 @@ def client_context(certificate: str) -> ssl.SSLContext:
 
 
 @contextmanager
-def connection_errors() -> Iterator[None]:
-    """Raises: Unreachable, for errors of httpx in the block."""
+def connection_errors(url: str) -> Iterator[None]:
+    """Raises: Unreachable, for errors of httpx in a block that talks to ``url``."""
     import httpx
 
     try:
         yield
     except httpx.TransportError as error:
         sent = not isinstance(error, httpx.ConnectError | httpx.ConnectTimeout)
-        raise Unreachable(reason_of(error), sent=sent) from error
+        raise Unreachable(reason_of(error, url), sent=sent) from error
 
 
-def reason_of(error: BaseException) -> str:
-    """Why a connection failed, in words; also where a library has wrapped the error."""
+def reason_of(error: BaseException, url: str = "") -> str:
+    """Why a connection failed, also if a library has wrapped the error. ``url``: the address to name."""
     cause: BaseException | None = error
     while cause is not None and not (isinstance(cause, OSError) and (cause.errno or isinstance(cause, TimeoutError))):
+        if isinstance(cause, BaseExceptionGroup):  # a host name with several addresses
+            cause = cause.exceptions[0]
+            continue
         cause = cause.__cause__ or cause.__context__
+    if url and isinstance(cause, ConnectionRefusedError):
+        if urls.is_loopback(url):
+            return f"{url} refused the connection; if that is a tunnel, it is down"
+        return f"{url} refused the connection"
     if isinstance(cause, ssl.SSLCertVerificationError):
         return (
             "the hub there has another certificate than the one that this hub joined. "

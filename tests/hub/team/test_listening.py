@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import socket
 from pathlib import Path
 
@@ -12,6 +13,7 @@ import uvicorn
 from synapse_hub import hub_config
 from synapse_hub.api.app import make_app
 from synapse_hub.api.listeners import Listening
+from synapse_hub.core.refusals import Rejected
 from synapse_hub.hub_config import HubFile, Place
 from synapse_hub.service.services import Services
 from synapse_hub.team.membership import Membership
@@ -43,6 +45,19 @@ async def opened(services: Services, directory: Path, taken: socket.socket) -> N
     writer.close()
     for one in server.servers:
         one.close()
+
+
+def test_an_address_that_the_machine_lacks_gets_advice_about_nat(tmp_path, monkeypatch):
+    def bind(_place):
+        raise OSError(errno.EADDRNOTAVAIL, "Cannot assign requested address")
+
+    monkeypatch.setattr("synapse_hub.api.listeners.bind", bind)
+    with running(tmp_path, FakeClock()) as rig:
+        services = desk_of(rig, tmp_path, 0)
+        listening = Listening(str(tmp_path), make_app(services), services, None)
+        with pytest.raises(Rejected) as refused:
+            asyncio.run(listening.open_for_peers())
+    assert "Behind NAT, listen at the private address" in refused.value.refusal.fix
 
 
 def test_a_door_that_is_shut_at_first_opens_as_soon_as_it_can(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

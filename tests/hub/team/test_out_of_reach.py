@@ -1,5 +1,6 @@
 """What people and agents read while the owner cannot be reached, and afterwards."""
 
+import asyncio
 import os
 import signal
 import socket
@@ -7,6 +8,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from tests.hub.team import two_hubs
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, free_port, pair
 from tests.support.waiting import until
 
@@ -31,6 +33,24 @@ def test_status_warns_in_the_teams_repositories_until_the_owner_is_back(team):
     assert f"the team {NAMESPACE} is out of reach" in b.synapse("doctor", cwd=b.home).out
     a.done("synapse-git", "hub", "start")
     until(lambda: "warning" not in b.synapse("status").out, 3 * PROMPTLY_S)
+
+
+def test_an_answer_from_the_owner_ends_the_wait_before_reconnecting(tmp_path, monkeypatch):
+    async def play(team):
+        team.way.closed = True
+        follower = team.b.services.peer_feeds.follower("a")
+        following = asyncio.create_task(follower.run())
+        await follower.tried.wait()
+        team.way.closed = False
+        assert "epoch" in await team.b.claim("login", "src")
+        team.way.closed = True  # so that the next attempt ends at once
+        follower.tried.clear()
+        await asyncio.wait_for(follower.tried.wait(), PROMPTLY_S)
+        following.cancel()
+
+    monkeypatch.setattr("synapse_hub.team.feed_client.random.uniform", lambda *_: 3600)  # stretches the wait
+    with two_hubs.pair(tmp_path) as team:
+        asyncio.run(play(team))
 
 
 def test_doctor_fails_on_an_owner_that_cannot_listen_and_names_a_cure(box):

@@ -16,7 +16,7 @@ from synapse_git.views.replies.teams import NamespaceStatus
 TIMEOUT_S = 10.0
 
 listen_option = click.option(
-    "--listen", metavar="HOST:PORT", type=text, help="Where other machines reach this one; port 0: a free one."
+    "--listen", metavar="HOST:PORT", type=text, help="The local address to listen at; port 0: a free one."
 )
 name_option = click.option("--name", metavar="NAME", type=text, help="This machine's name in the team. [your login]")
 convert_option = click.option(

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from contextlib import suppress
 
 import click
 
-from synapse_git.base import texts
+from synapse_git.base import texts, urls
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.cli.admin.team.common import TIMEOUT_S, given, init_command, only_team
 from synapse_git.cli.common import other_hosts
@@ -15,8 +14,6 @@ from synapse_git.cli.common.command import command, duration, text
 from synapse_git.cli.common.context import Context
 from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.teams import MAX_INVITATION_S, MAX_INVITATION_USES, Invitation, Revoked
-
-_LOOPBACK_URL = re.compile(r"https://(127(\.\d+){3}|localhost|\[::1\]):\d+")
 
 
 @command()
@@ -68,7 +65,9 @@ def instructions(invitation: Invitation) -> str:
     ]
     if invitation.other_urls:
         lines.append(f"This machine's other addresses work too: {texts.few(invitation.other_urls)}")
-    if _LOOPBACK_URL.fullmatch(invitation.url):
+    if urls.is_loopback(invitation.url):
         change = init_command(invitation.namespace, "--listen HOST:PORT")
         lines.append(f"Other machines reach that address only through a tunnel. To change it: {change}")
+    else:
+        lines.append("If this machine is behind NAT, join at the public address that forwards to it.")
     return "\n".join(lines)
