@@ -50,7 +50,8 @@ from synapse_hub.team.joining import (
 from synapse_hub.team.outline_board import Report
 from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 from tests.faults.scale import long_only, variants
-from tests.hub.team.hosts import Host, free_port, join, origin
+from tests.hub.team.hosts import Host, free_port, invite, join, origin
+from tests.hub.team.proxy import Proxy
 from tests.support import cli_reference, kinds, recording, systemd, undo_picture
 from tests.support.box import Box
 from tests.support.releases import RELEASES
@@ -125,7 +126,9 @@ def _sections(text: str, level: int) -> dict[str, str]:
 
 def _steps(page: Path, section: str = "") -> list[tuple[str, list[str]]]:
     """Each command of the console fences of a page or a section, with the lines that it should print."""
-    text = _sections(page.read_text(), 2)[section] if section else page.read_text()
+    text = page.read_text()
+    if section:
+        text = (_sections(text, 3) | _sections(text, 2))[section]
     steps: list[tuple[str, list[str]]] = []
     for fence in re.findall(r"^```console\n(.*?)^```$", text, flags=re.MULTILINE | re.DOTALL):
         for line in fence.splitlines():
@@ -192,6 +195,12 @@ def test_the_readmes_picture_of_an_undo_is_current(box):
     assert undo_id.sub("", drawn) == undo_id.sub("", undo_picture.PICTURE.read_text())
 
 
+def test_no_example_acts_under_the_name_of_a_real_session() -> None:
+    for page in SESSIONS:
+        for command, _ in _steps(page):
+            assert not re.search(r"\bclaude-[1-9]", command), f"{_name(page)}: {command}"
+
+
 def _play(sections: list[str], hosts: list[Host], real: dict[str, str]) -> list[int]:
     """Run sections of the team's page, and return the exit statuses. ``real``: what stands in for its addresses."""
 
@@ -203,6 +212,8 @@ def _play(sections: list[str], hosts: list[Host], real: dict[str, str]) -> list[
     token, codes = b"", list[int]()
     for step, expected in (step for section in sections for step in _steps(TWO_MACHINES, section)):
         name, _, command = here(step).partition("$ ")
+        for address in re.findall(r"(?:https://|--listen )(\S+)", command):
+            assert address in real.values(), f"{step}\nhas an address that nothing stands in for"
         host = next(host for host in hosts if host.name == name)
         ended = host.run("bash", "-c", f"exec 2>&1\n{command}", stdin=token)
         lines = [*map(here, expected)]
@@ -252,6 +263,53 @@ def test_a_server_without_a_clone_owns_the_team_as_the_page_shows(
         assert "task login" in second.commit("src/a.py", "ben").err
         assert f"Its repositories: {upstream}" in server.synapse("team", "status").out
         assert server.synapse("doctor").code == 0
+
+
+@pytest.mark.parametrize(
+    ("section", "bound", "forwarded"),
+    [
+        ("Through an ssh tunnel", "127.0.0.1:8731", "127.0.0.1:9731"),
+        ("At a server's public address", "10.0.0.9:8731", "203.0.113.9:443"),
+    ],
+    ids=["tunnel", "nat"],
+)
+def test_members_reach_the_owner_through_a_forwarded_port_as_the_page_shows(
+    box: Box, tmp_path: Path, section: str, bound: str, forwarded: str
+) -> None:
+    """A proxy stands in for ssh and for the router. Members use no other way, also after a restart."""
+    upstream, port = origin(box), free_port()
+    with Host(tmp_path, "first") as first, Host(tmp_path, "second") as second, Host(tmp_path, "server") as server:
+        first.clone(upstream)
+        second.clone(upstream)
+        first.write("stubs/ssh", "#!/bin/sh\n", cwd=first.home).chmod(0o755)
+        with Proxy(port) as way:
+            url = f"https://127.0.0.1:{way.port}"
+            real = {bound: f"127.0.0.1:{port}", forwarded: f"127.0.0.1:{way.port}"}
+            real |= {"git@example.com:acme/api.git": str(upstream), "$ ssh ": "$ ~/stubs/ssh "}
+            assert set(_play([section], [first, server], real)) == {0}
+            first.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ana")
+
+            server.stop_hub()
+            refused = first.synapse("claim", "docs", agent="ana")
+            assert "OWNER_UNREACHABLE" in refused.err and "tunnel" not in refused.err
+            server.done("synapse-git", "hub", "start")
+            until(lambda: "server can be reached" in first.synapse("team", "status").out, 30)
+            _, token = invite(server)
+
+        # The owner still listens, so a member that went around the proxy would succeed here.
+        refused = first.synapse("claim", "docs", agent="ana")
+        assert f"{url} refused the connection; if that is a tunnel, it is down" in refused.err
+        until(lambda: f"Its address is {url}." in first.synapse("team", "status").out, 30)
+        unchecked = first.commit("src/b.py", "ana")
+        assert unchecked.code == 0 and "not checked" in unchecked.err
+        assert "Keep a tunnel to the owner running" in join(second, url, token).err
+
+        with Proxy(port, at=way.port):
+            assert join(second, url, token).code == 0
+            assert "task login" in second.synapse("claim", "src/a.py", agent="ben").text
+            first.done("synapse-git", "send", "--to", "second/ben", "Nearly done", agent="ana")
+            until(lambda: "Nearly done" in second.synapse("inbox", agent="ben").out, 30)
+        assert "OWNER_UNREACHABLE" in second.synapse("claim", "docs", agent="ben").err
 
 
 @long_only

@@ -12,7 +12,7 @@ from typing import Self
 
 
 class Proxy:
-    """Listens on a free port and passes on to ``port``. Use it as a context manager.
+    """Listens on the port ``at``, or a free one, and passes on to ``port``. Use it as a context manager.
 
     ``swallow``: how many more connections that ask from now on get no answer, and are closed when the other side has
     answered; one that only listens is no such connection;
@@ -21,9 +21,9 @@ class Proxy:
     ``met``: called before anything passes on a new connection.
     """
 
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, at: int = 0) -> None:
         self._target = port
-        self._listener = socket.create_server(("127.0.0.1", 0))
+        self._listener = socket.create_server(("127.0.0.1", at))
         self.port: int = self._listener.getsockname()[1]
         self._swallow = 0
         self._asked: set[socket.socket] = set()
