@@ -9,6 +9,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate, pairwise
 from typing import NamedTuple
 
+from synapse_git.history.lines import diff_window
+
 _LAYOUT = b" \t\r\n\f\v,;"
 _QUOTES = bytes.maketrans(b"'", b'"')
 # Formatters also add and drop these when they wrap a line.
@@ -102,10 +104,11 @@ def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
 
     option = pygit2.enums.DiffOption
     flags = option.FORCE_TEXT | option.PATIENCE | option.INDENT_HEURISTIC
+    old, new, offset = diff_window.around_change(old, new)
     texts = b"".join(old), b"".join(new)  # the patch points into them
     found = []
     for hunk in pygit2.Patch.create_from(*texts, context_lines=0, flag=flags).hunks:
-        start = hunk.old_start - bool(hunk.old_lines)
+        start = offset + hunk.old_start - bool(hunk.old_lines)
         first = hunk.new_start - bool(hunk.new_lines)
         found.append(Hunk(start, start + hunk.old_lines, list(new[first : first + hunk.new_lines])))
     return found
