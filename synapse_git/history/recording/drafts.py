@@ -147,7 +147,8 @@ def _step(
             return file_owners.shared(owned)
     if _is_updated_database(one, old, new, cause):
         return file_owners.shared(owned)
-    is_shared = any(not owner.overlaps(cause.writer) for owner in owned.owners)
+    owners = one.old.ownership.owners if one.old else NOBODY
+    is_shared = any(not owner.overlaps(cause.writer) for owner in owners)
     moved = renames.committed_lines(one.path, one.old) if is_shared and one.old and new.texts else ()
     judge_swap = names.by(cause.writer, one.path)
     step = file_owners.next_write(

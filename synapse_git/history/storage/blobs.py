@@ -9,9 +9,10 @@ import errno
 import os
 import threading
 import zlib
+from collections import deque
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
-from typing import BinaryIO
+from typing import BinaryIO, NamedTuple
 
 from synapse_git.base import digests, files, texts
 from synapse_git.base.constants import HISTORY_MAX_BYTES
@@ -23,6 +24,17 @@ _MAX_COMPRESSED_BYTES = 16 << 20
 _ALWAYS_TAKEN_BYTES = 256 << 10
 # The store's size is measured again after a sixteenth of its limit was offered to it.
 _MEASUREMENTS = 16
+# The next edit of a file reads its last copy twice, so the newest copies are cached.
+_MAX_CACHED = 4
+_MAX_CACHED_BYTES = 512 << 10
+
+
+class _CachedBlob(NamedTuple):
+    """``packed``: the bytes of its file."""
+
+    blob: str
+    packed: bytes
+    content: bytes
 
 
 def blob_id(content: bytes, algorithm: str = "sha1") -> str:
@@ -48,6 +60,7 @@ class Blobs:
         self._folder = folder
         self._max_bytes = max_bytes
         self._unmeasured_bytes = 0
+        self._cache: deque[_CachedBlob] = deque(maxlen=_MAX_CACHED)
 
     def put(self, content: bytes) -> str:
         blob = blob_id(content)
@@ -56,7 +69,10 @@ class Blobs:
                 os.utime(self._path(blob))
                 return blob
         self._check_room(len(content))
-        return self._write([content], len(content))
+        self._write([content], len(content))
+        if len(content) <= _MAX_CACHED_BYTES:
+            self._cache.append(_CachedBlob(blob, self._packed(blob), content))
+        return blob
 
     def put_stream(self, file: BinaryIO, size: int, *, beyond_limit: bool = False) -> str:
         """The id, or '' if the file has fewer than ``size`` bytes by now."""
@@ -76,6 +92,8 @@ class Blobs:
 
     def is_intact(self, blob: str) -> bool:
         """Can it be read, and is it the content that its id names? It needs little memory."""
+        if self._cached(blob) is not None:
+            return True
         digest, unpacker = digests.stream(_algorithm_of(blob)), zlib.decompressobj()
         try:
             with open(self._path(blob), "rb") as file:
@@ -88,9 +106,10 @@ class Blobs:
 
     def get(self, blob: str) -> bytes | None:
         """None if it is missing or damaged."""
+        if (content := self._cached(blob)) is not None:
+            return content
         try:
-            with open(self._path(blob), "rb", buffering=0) as file:
-                stored = zlib.decompress(file.read())
+            stored = zlib.decompress(self._packed(blob))
         except (OSError, zlib.error):
             return None
         return stored.partition(b"\0")[2] if digests.of(_algorithm_of(blob), stored).hex() == blob else None
@@ -113,6 +132,18 @@ class Blobs:
             if blob not in needed and found.st_mtime < before:
                 with suppress(FileNotFoundError):
                     os.unlink(path)
+
+    def _cached(self, blob: str) -> bytes | None:
+        """The content from the cache. None also if its file has been damaged or removed since."""
+        for cached in self._cache.copy():  # another thread may add one
+            with suppress(OSError):
+                if cached.blob == blob and cached.packed == self._packed(blob):
+                    return cached.content
+        return None
+
+    def _packed(self, blob: str) -> bytes:
+        with open(self._path(blob), "rb", buffering=0) as file:
+            return file.read()
 
     def _listing(self) -> Iterator[tuple[str, str, os.stat_result]]:
         for folder, _, names in os.walk(self._folder):

@@ -279,7 +279,7 @@ class Reader:
 
     def _only_mode(self, one: Reading) -> bool:
         """Whether that counts depends on ``core.fileMode`` and ``core.symlinks``, so Git is asked."""
-        return one.base is not None and has_content(one.base, one.stored)
+        return one.base is not None and one.base.mode != git_mode(one.mode) and has_content(one.base, one.stored)
 
     def is_copy_of_a_committed_sibling(self, one: Reading) -> bool:
         siblings = self._tree.objects.directory(self._head, one.path.rpartition("/")[0]).values()
@@ -295,10 +295,10 @@ class Reader:
 def _is_still_unsettled(one: Reading) -> bool:
     """A file that was just written is read again at each pass, since its stamp proves nothing. Is nothing new?"""
     old = one.old
-    if old is None or old.pending or one.stamp.settled or not stat.S_ISREG(one.mode) or not one.blob:
+    if old is None or old.pending or one.stamp.settled or not stat.S_ISREG(one.mode) or not old.copy.blob:
         return False
-    recorded = old.stamp, old.base, old.copy.mode, old.ignored, old.copy.blob
-    return recorded == (one.stamp, one.base_key, one.mode, one.ignored, one.blob)
+    recorded = old.stamp, old.base, old.copy.mode, old.ignored
+    return recorded == (one.stamp, one.base_key, one.mode, one.ignored) and one.blob == old.copy.blob
 
 
 def _is_large(one: Reading) -> bool:
