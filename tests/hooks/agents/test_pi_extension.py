@@ -77,3 +77,17 @@ def test_the_users_own_extension_of_that_name_does_not_fail_uninstalling(box, ex
     extension.write_text("// my own helper for synapse-git\n")
     assert "NOT removed" not in box.done("synapse-git", "uninstall", "--all")
     assert extension.read_text() == "// my own helper for synapse-git\n"
+
+
+@needs_node
+def test_a_queued_prompt_begins_its_turn_when_it_is_delivered(box, extension):
+    def queued(text, source="interactive"):
+        return {"type": "input", "text": text, "source": source, "streamingBehavior": "followUp"}
+
+    def delivered(text):
+        return {"type": "message_start", "message": {"role": "user", "content": [{"type": "text", "text": text}]}}
+
+    first = [{"type": "input", "text": "first"}, delivered("first")]
+    waiting = [queued("withdrawn"), queued("automatic", "extension"), queued("second")]
+    results(box, extension, *first, *waiting, delivered("automatic"), delivered("second"))
+    assert 'began turn 2: "second"' in box.done("synapse-git", "log")
