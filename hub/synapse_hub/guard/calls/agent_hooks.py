@@ -16,7 +16,7 @@ from synapse_git.repo import git
 from synapse_hub.guard.calls import copied_work, unchecked
 from synapse_hub.guard.calls.displaced_hooks import DisplacedHooks
 from synapse_hub.guard.calls.first_visits import FirstVisits
-from synapse_hub.guard.calls.hidden_worktrees import HiddenWorktrees
+from synapse_hub.guard.calls.hidden_worktrees import HiddenWorktrees, require_directory
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.notices import worktree_drift
 from synapse_hub.guard.calls.notices.news import News
@@ -122,7 +122,7 @@ class AgentHooks:
         if event.moment is Moment.REDUNDANT:
             return encode({})
         if dialect.hides_worktrees and event.subagent:
-            event = self._in_own_worktree(event, hook)
+            event = self._hidden.locate(event)
         if event.spawn:
             self._hidden.expect(event, event.spawn)
             return encode(dialect.allow())
@@ -136,12 +136,6 @@ class AgentHooks:
             if is_first:
                 hearing.refusal.set_result(refusal)
         return encode(answer)
-
-    def _in_own_worktree(self, event: AgentEvent, hook: HookCall) -> AgentEvent:
-        event, possible = self._hidden.locate(event)
-        if possible and (agent := self._sessions.known_agent(event, hook)):
-            self._guard.sessions.made(agent, sorted(possible))
-        return event
 
     def _follow(self, event: AgentEvent, hook: HookCall, dialect: Dialect, event_name: str) -> _Answer:
         if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
@@ -193,6 +187,8 @@ class AgentHooks:
         event = run.event
         if event.interrupted or event.may_drop_answer:
             receipts.current().cancel()
+        if event.moment is Moment.DECLINED:
+            self._calls.decline(run)
         if event.moment is Moment.AFTER:
             self._notices.await_previous_answer(run.agent)
             self._calls.end(run)
@@ -217,6 +213,8 @@ class AgentHooks:
     def _before_tool(self, run: HookRun, dialect: Dialect) -> _Answer:
         worktree_drift.check(self._notices, run)
         try:
+            if dialect.hides_worktrees and run.home:
+                require_directory(run.event)
             question = self._calls.begin(run)
         except Objection as objection:
             if not objection.is_logged:

@@ -1,12 +1,13 @@
 """Find the worktree of a Qwen Code subagent. Its hooks name only the session's directory.
 
 The call that starts a subagent says whether it gets a worktree, but not which: that is made afterwards, under a random
-name. So it is the one that has appeared since, and is no other subagent's.
+name. So it is the one that has appeared since, and is no other subagent's. If several have, the subagent must name it.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import threading
 from contextlib import suppress
 from dataclasses import dataclass
@@ -14,17 +15,24 @@ from dataclasses import dataclass
 from synapse_git.base import files, layout
 from synapse_git.base.bounded import trim
 from synapse_git.repo import checkout
+from synapse_hub.guard.calls.intent.call_intent import read_intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Spawn
+from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.shell import parser
 
 _MAX_SUBAGENTS = 1000
 _MAX_ID_BYTES = 200
+_ABSOLUTE_CD = re.compile(r"""\s*cd\s+["']?/""")
 
 
 @dataclass
 class _Subagent:
-    """``earlier``: the worktrees from before its start. ``worktree``: its own, once that is known."""
+    """``earlier``: the worktrees from before its start. ``worktree``: its own, once that is known.
 
-    is_isolated: bool
+    ``is_isolated`` is None if this hub has not seen its start.
+    """
+
+    is_isolated: bool | None
     earlier: set[str]
     worktree: str
 
@@ -49,42 +57,57 @@ class HiddenWorktrees:
             self._subagents[event.session, spawn.call] = subagent
             trim(self._subagents, _MAX_SUBAGENTS)
 
-    def locate(self, event: AgentEvent) -> tuple[AgentEvent, set[str]]:
-        """A subagent's event with its true directory. If that is unknown, also the worktrees where it may be."""
+    def locate(self, event: AgentEvent) -> AgentEvent:
+        """A subagent's event with its true directory, or marked with ``hides_directory`` if there are several."""
         with self._lock:
             subagent = self._find(event)
             taken = {other.worktree for other in self._subagents.values()}
-        if subagent and not subagent.is_isolated and not subagent.worktree:
-            return event, set()
-        if subagent is None:  # it was started before this hub
-            possible = _worktrees_of_session(event) - taken
-            return event._replace(hides_directory=bool(possible)), possible
-        if not subagent.worktree:
+        if subagent.is_isolated is not False and not subagent.worktree:
             possible = _worktrees_of_session(event) - taken - subagent.earlier
-            possible = _named_by(event, possible) or possible
-            if len(possible) != 1:
-                return event._replace(hides_directory=True), possible
-            subagent.worktree = possible.pop()
+            named = _named_worktrees(event)
+            if subagent.is_isolated and len(possible) == 1:
+                subagent.worktree = possible.pop()
+            elif len(named & possible) == 1:  # a subagent is told only of its own
+                (subagent.worktree,) = named & possible
+            elif possible and not named:
+                return event._replace(hides_directory=True)
+            elif subagent.is_isolated is None:
+                subagent.is_isolated = False
         if event.names_directory or not os.path.isdir(subagent.worktree):
-            return event, set()
-        return event._replace(directory=subagent.worktree), set()
+            return event
+        return event._replace(directory=subagent.worktree)
 
-    def _find(self, event: AgentEvent) -> _Subagent | None:
+    def _find(self, event: AgentEvent) -> _Subagent:
         own = event.session, event.subagent
         if own not in self._subagents:
+            found = _Subagent(None, set(), "")
             for session, call in reversed(self._subagents):
                 if session == event.session and (not call or event.subagent.endswith(f"-{call}")):
-                    self._subagents[own] = self._subagents.pop((session, call))
+                    found = self._subagents.pop((session, call))
                     break
-        return self._subagents.get(own)
+            self._subagents[own] = found
+            trim(self._subagents, _MAX_SUBAGENTS)
+        return self._subagents[own]
 
 
-def _named_by(event: AgentEvent, worktrees: set[str]) -> set[str]:
-    """Those that the call edits or runs in. A subagent is told only of its own."""
-    named = set()
-    for path in (event.directory, *event.edited_paths):
-        named.add(layout.root_around(os.path.realpath(path)))
-    return named & worktrees
+def require_directory(event: AgentEvent) -> None:
+    """Refuse a command that may write, if `locate` could not tell where. Raises: Objection, TooComplex."""
+    if event.hides_directory and event.command and read_intent(event).may_write:
+        raise Objection(
+            "Qwen Code does not say in which of its worktrees you work, so this command cannot be checked.\n"
+            "Repeat it once with the absolute path of your working directory in front:  cd /PATH && COMMAND"
+        )
+
+
+def _named_worktrees(event: AgentEvent) -> set[str]:
+    """The top directories of what the call edits, or of the absolute directory in which it says that it runs."""
+    paths = event.edited_paths
+    if event.names_directory:
+        paths.append(event.directory)
+    elif _ABSOLUTE_CD.match(event.command):
+        for command in parser.read(event.command, event.directory)[:1]:
+            paths.append(command.directory or "/")
+    return {layout.root_around(os.path.realpath(path)) for path in paths}
 
 
 def _worktrees_of_session(event: AgentEvent) -> set[str]:

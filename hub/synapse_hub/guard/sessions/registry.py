@@ -81,11 +81,9 @@ class Sessions:
 
     def made(self, agent: str, roots: Sequence[str]) -> None:
         """A command of ``agent`` has made these worktrees."""
-        for root in roots:
-            with self.turn:
-                session = self._get(top(agent))
-                if root not in session.made:
-                    self.put(session._replace(made=(*session.made, root)))
+        if roots:
+            session = self._get(top(agent))
+            self.put(session._replace(made=(*session.made, *roots)))
 
     def is_live(self, agent: str) -> bool:
         """Has the session of ``agent`` not ended? A chosen name counts as live until a hook reports its end."""
