@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from enum import StrEnum
 from typing import NamedTuple
@@ -19,6 +19,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.results import Result
 from synapse_git.landing.tidy import merged
 from synapse_git.repo import bases, checkout, git, refs
+from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainline
 
@@ -76,15 +77,8 @@ def read(common_dir: str) -> dict[str, BranchState]:
     """By the root of each worktree that Git lists, also if that is deleted. Raises: CheckoutError."""
     first = Checkout(checkout.work_tree(common_dir, os.environ), common_dir, common_dir, {})
     git_dirs = branches.git_dirs(common_dir)
-    known = branches.read(first)
-    # During a rebase HEAD is detached, and only this list knows the branch.
-    names = {branch.root: name for name, branch in known.items()}
-    checked_out = {}
-    for root, git_dir in git_dirs.items():
-        name = refs.branch(git_dir) or names.get(root, "")
-        branch = known.get(name) or Branch(name, "", root, "", "")
-        checked_out[root] = branch._replace(commit=refs.head(git_dir), root=root)
     known_bases = bases.read(common_dir)
+    checked_out = _checked_out(first, git_dirs, known_bases.mainlines.refs)
     main = known_bases.mainlines.main
     progress = defaultdict[str, list[_Progress]](list)
     with_commits = [branch for branch in checked_out.values() if branch.commit and main]
@@ -107,6 +101,23 @@ def read(common_dir: str) -> dict[str, BranchState]:
             shown = shown._replace(remote=OnRemote.UNKNOWN)
         states[root] = _with_landing(shown, landings.get(branch.name))
     return states
+
+
+def _checked_out(first: Checkout, git_dirs: Mapping[str, str], known: Mapping[str, Ref]) -> dict[str, Branch]:
+    """The branch of each worktree, by its root. Git is asked only if one is not among the refs ``known``."""
+    by_root: dict[str, Branch] | None = None
+    checked_out = {}
+    for root, git_dir in git_dirs.items():
+        name, head = refs.branch(git_dir), refs.head(git_dir)
+        if ref := known.get(LOCAL + name):
+            checked_out[root] = Branch(name, head, root, ref.upstream, ref.name)
+            continue
+        # During a rebase HEAD is detached, and only this list knows the branch.
+        if by_root is None:
+            by_root = {branch.root: branch for branch in branches.read(first).values()}
+        branch = by_root.get(root) or Branch(name, "", root, "", "")
+        checked_out[root] = branch._replace(commit=head)
+    return checked_out
 
 
 class _Progress:

@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 import msgspec
@@ -15,7 +15,7 @@ import msgspec
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli.common import agent_setup, columns, legacy, other_hosts, output, worktree_setup
+from synapse_git.cli.common import agent_setup, columns, other_hosts, output, worktree_setup
 from synapse_git.cli.common.command import command, complete_tasks, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status import agents as status_agents
@@ -36,9 +36,11 @@ from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.decoding import decode
-from synapse_git.views.replies.machines import RemoteMachine
 from synapse_git.views.replies.status import Listed, StatusRow
 from synapse_git.views.replies.worktrees import Worktrees
+
+if TYPE_CHECKING:
+    from synapse_git.views.replies.machines import RemoteMachine
 
 
 @command()
@@ -150,6 +152,8 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
 
         machines = team_work.summarise(from_hub.reported(context.hub, namespace if here else "").machines, conflicts)
     if context.json:
+        from synapse_git.cli.common import legacy
+
         listed = [status_conflicts.without_ended(item, rows) for item in listed]
         ids_by_root = {status_worktrees.root_of(item): item.worktree for item in shown}
         document: dict[str, object] = {

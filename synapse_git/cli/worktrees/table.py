@@ -10,7 +10,6 @@ from synapse_git.cli.common import columns
 from synapse_git.repo import mainlines
 from synapse_git.views.branch_states import OnRemote
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.overview import Agent
 from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
 from synapse_git.views.worktree_rows import PARTLY_TAKEN_BACK, is_uncertain
 
@@ -63,7 +62,7 @@ def _lines(worktree: WorktreeRow, reader: Reader, *, with_files: bool) -> list[d
                 Column.AGENT: reader.name(agent.name),
                 Column.STATE: _state(agent),
                 Column.UNCOMMITTED: _uncommitted(agent.work, with_files=with_files),
-                Column.TASK: texts.said(agent.task, most=None) or _claimed(agent),
+                Column.TASK: texts.said(agent.task, most=None) or agent.claimed,
             }
         )
     if not lines:
@@ -89,7 +88,7 @@ def _state(agent: Writer) -> str:
         return "asks you"
     if agent.error:
         return "failed"
-    if isinstance(agent, Agent) and agent.waits:
+    if agent.is_blocked:
         return "blocked"
     return "uncertain" if is_uncertain(agent.name) else agent.state
 
@@ -101,16 +100,6 @@ def _uncommitted(work: Counts, *, with_files: bool) -> str:
     if not work.added and not work.removed:
         return files
     return f"+{work.added} -{work.removed}" + f" in {files}" * with_files
-
-
-def _claimed(agent: Writer) -> str:
-    """For an agent without hooks, its claims are all that is known of its task."""
-    if not isinstance(agent, Agent):
-        return ""
-    for task in agent.tasks:
-        if task.note:
-            return task.note
-    return "everything" if agent.everything else texts.few(agent.paths, 1, agent.files)
 
 
 def operand(worktree: WorktreeRow) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct, field
 
+from synapse_git.base import texts
 from synapse_git.merging.conflict import Change
 from synapse_git.views.items import ListedItem
 from synapse_git.views.replies.machines import RemoteMachine
@@ -70,6 +71,17 @@ class Agent(Writer, frozen=True, kw_only=True):
     @property
     def is_visitor(self) -> bool:
         return super().is_visitor and not self.tasks and not self.waits
+
+    @property
+    def is_blocked(self) -> bool:
+        return bool(self.waits)
+
+    @property
+    def claimed(self) -> str:
+        for task in self.tasks:
+            if task.note:
+                return task.note
+        return "everything" if self.everything else texts.few(self.paths, 1, self.files)
 
 
 class Loss(Struct, frozen=True, kw_only=True):

@@ -51,6 +51,16 @@ class Writer(Struct, frozen=True, kw_only=True):
         """Is nothing known of it but its name?"""
         return not self.state and not self.work.files
 
+    @property
+    def is_blocked(self) -> bool:
+        """Is it known to wait for somebody's claim?"""
+        return False
+
+    @property
+    def claimed(self) -> str:
+        """Its claims in a few words, if they are known. Nothing else tells the task of an agent without hooks."""
+        return ""
+
 
 class Landing(Struct, frozen=True, kw_only=True):
     """A branch's last landing. ``current``: it has had no commit since. ``detail``: why it failed."""
