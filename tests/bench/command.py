@@ -1,18 +1,68 @@
-"""``synapse-git claim`` as a whole process, beside an interpreter that does nothing."""
+"""Commands as whole processes: `claim` beside an interpreter that does nothing, and others beside `--version`."""
 
 from __future__ import annotations
 
 import itertools
 import sys
 
-from tests.bench.measure import Row, medians, process
+from synapse_git.cli.app import COMPLETE
+from tests.bench.large import _children_s
+from tests.bench.measure import Action, Row, medians, process
+from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS, Box
+from tests.support.git_calls import git_calls
 
 ROUNDS = 40
 LIBRARIES = "import gc, os; gc.disable(); import click, json, socket, subprocess; os._exit(0)"
 
 
 def rows(box: Box) -> list[Row]:
+    return [*_listing(box), *_status(box), *_claim(box)]
+
+
+def _command(box: Box, *words: str) -> Action:
+    return process([PROGRAMS / "synapse-git", *words], box.env, box.cwd)
+
+
+def _beside_version(box: Box, actions: dict[str, Action], goal: float) -> list[Row]:
+    """Processor time, with that of Git but without the hub's."""
+    spent_s = medians({**actions, "version": _command(box, "--version")}, ROUNDS, clock=_children_s)
+    floor_ms = spent_s.pop("version") * 1e3
+    found = []
+    for what, seconds in spent_s.items():
+        found.append(Row(f"{what}, processor time; baseline: `--version`", seconds * 1e3, floor_ms, goal))
+    return found
+
+
+def _listing(box: Box) -> list[Row]:
+    completing = {COMPLETE: "zsh_complete", "COMP_WORDS": "synapse-git ", "COMP_CWORD": "1"}
+    actions = {
+        "`--help`": _command(box, "--help"),
+        "a mistyped command": lambda: box.run(PROGRAMS / "synapse-git", "stauts"),
+        "completing a command's name": process([PROGRAMS / "synapse-git"], box.env | completing, box.cwd),
+    }
+    return _beside_version(box, actions, 1.3)
+
+
+def _status(box: Box) -> list[Row]:
+    """In a guarded clone with three files, before and after it has an edit history."""
+    outside = box.cwd
+    box.done("git", "clone", "-q", box.init("origin"), "tiny")
+    box.cwd = outside / "tiny"
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    box.done("synapse-git", "install")
+    status = _command(box, "status")
+    found = _beside_version(box, {"`status` in a tiny repository": status, "no arguments": _command(box)}, 2.0)
+    agent = SimulatedAgent.started(box)
+    agent.append("src/a.py")
+    found += _beside_version(box, {"`status` with an agent's edit": status}, 2.0)
+    found.append(Row("Git processes of that `status`", len(git_calls(box, "status")), 1, 8, unit="calls"))
+    agent.end_session()
+    box.cwd = outside
+    return found
+
+
+def _claim(box: Box) -> list[Row]:
     """A new claim on a free path, the hub running; and how much of that passes before any line of ours runs."""
     box.cwd = box.init("command")
     env = box.env | {"SYNAPSE_AGENT": "ana"}

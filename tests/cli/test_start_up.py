@@ -7,6 +7,8 @@ import pytest
 
 from synapse_git.cli.app import COMPLETE, program
 from synapse_git.cli.common import catalog
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.git_calls import git_calls
 
 
 def imported(box, *words, env=None):
@@ -40,3 +42,18 @@ def test_completion_offers_what_click_finds_by_loading_the_commands(typed):
     ctx = click.Context(program, **program.context_settings)
     expected = [(item.value, item.help) for item in click.Group.shell_complete(program, ctx, typed)]
     assert [(item.value, item.help) for item in program.shell_complete(ctx, typed)] == expected
+
+
+def test_status_of_an_agents_branch_starts_few_gits_and_loads_no_recorder(box):
+    box.done("git", "clone", "-q", box.init("origin"), "clone")
+    box.cwd /= "clone"
+    box.done("git", "switch", "-qc", "feature")
+    box.done("git", "commit", "-q", "--allow-empty", "-m", "first")
+    box.done("synapse-git", "install")
+    SimulatedAgent.started(box).append("src/a.py")
+    assert "+1 -0" in box.done("synapse-git", "status")
+
+    calls = git_calls(box, "status")
+    assert len(calls) <= 8, calls
+    slow = {"pygit2", "rich", "tree_sitter", "synapse_hub", "synapse_git.history.recording.recorder"}
+    assert not imported(box, "status") & slow

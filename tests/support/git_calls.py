@@ -1,0 +1,21 @@
+"""List the Git processes that a command starts."""
+
+from __future__ import annotations
+
+import shlex
+import shutil
+import tempfile
+from pathlib import Path
+
+from tests.support.box import PROGRAMS, Box
+
+
+def git_calls(box: Box, *words: str) -> list[str]:
+    """The arguments of each. The hub must run already, or its calls would count too."""
+    real = shutil.which("git", path=box.env["PATH"])
+    with tempfile.TemporaryDirectory(dir=box.home) as folder:
+        log, wrapper = Path(folder, "log"), Path(folder, "git")
+        wrapper.write_text(f'#!/bin/sh\necho "$*" >>{shlex.quote(str(log))}\nexec {shlex.quote(real)} "$@"\n')
+        wrapper.chmod(0o755)
+        box.done(PROGRAMS / "synapse-git", *words, env={"PATH": f"{folder}:{box.env['PATH']}"})
+        return log.read_text().splitlines()
