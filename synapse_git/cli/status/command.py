@@ -15,7 +15,7 @@ import msgspec
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli.common import agent_setup, columns, other_hosts, output, worktree_setup
+from synapse_git.cli.common import columns, other_hosts, output, worktree_setup
 from synapse_git.cli.common.command import command, complete_tasks, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status import agents as status_agents
@@ -128,7 +128,9 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
         local = f"local:{checkout_ids.lookup(here.outer.common_dir, 'repository')}"  # has the landing queue in a team
         shared = [(namespace, ""), (namespace, NAMES_TREE), (local, NAMES_TREE)]
         claims = [one for one in claims if one["worktree"] in ids or (one["namespace"], one["worktree"]) in shared]
-    listed = status_worktrees.as_they_stand(context, known, here)
+    may_advise_hooks = not any(claim["worktree"] == tree for claim in claims)  # see `_next_step`
+    with_tools = context.json or verbose or may_advise_hooks
+    listed = status_worktrees.as_they_stand(context, known, here, with_tools=with_tools)
     deleted = {item.worktree for item in listed if item.gone and _is_deleted(item)}
     claims = [one for one in claims if one["worktree"] not in deleted]
     claimed = {tree, *(claim["worktree"] for claim in claims)}
@@ -315,6 +317,8 @@ def _if_unclaimed(overview: Overview, *, is_shared: bool, verbose: bool) -> list
 def _next_step(context: Context, overview: Overview, here: Checkout, listed: Sequence[Listed]) -> list[str]:
     own = next((item for item in listed if item.worktree == overview.tree), None)
     if own and not overview.claims and status_worktrees.lacks_agent_hooks(own):
+        from synapse_git.cli.common import agent_setup
+
         return [agent_setup.next_step(here.root, context.env)]
     return [] if listed or here.installed() else ["commits are not checked here yet: synapse-git install"]
 

@@ -14,7 +14,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import WATCHER_STARTING
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli.common import agent_setup, worktree_setup
+from synapse_git.cli.common import worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.worktree_setup import GUARD, Hooks
 from synapse_git.repo import checkout, checkout_ids
@@ -45,10 +45,13 @@ def root_of(listed: Listed) -> str:
     return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(listed.root)))
 
 
-def as_they_stand(context: Context, known: Sequence[Registered], here: Checkout | None) -> list[Listed]:
+def as_they_stand(
+    context: Context, known: Sequence[Registered], here: Checkout | None, *, with_tools: bool
+) -> list[Listed]:
     """What the hub was told, with hooks, tools and branch as they are now. A slow worktree stays as it was told.
 
-    In a repository, text names the tools only for ``here``.
+    In a repository, text names the tools only for ``here``. They are slow to find, so without ``with_tools``
+    they are left out unless `checks` has a problem to report.
     """
     env = context.env
     hooks_here = _hooks_of(here.outer, env) if here and known else None
@@ -70,7 +73,11 @@ def as_they_stand(context: Context, known: Sequence[Registered], here: Checkout 
         displaced = hooks.wrong if root and not hooks.active and GUARD in listed.layers else ""
         # Without our hooks no edit is judged, whoever asks.
         wanted = (hooks.active or displaced) and (context.json or not here or root == here.outer.root)
-        tools = agent_setup.asking(root, env) if wanted else []
+        tools = []
+        if wanted and (with_tools or displaced or _watcher_problem(listed)):
+            from synapse_git.cli.common import agent_setup
+
+            tools = agent_setup.asking(root, env)
         others = [layer for layer in listed.layers if layer not in (GUARD, TOOLS)]
         return structs.replace(
             listed,
