@@ -56,6 +56,7 @@ class Calls:
         self._lock = threading.RLock()
         decoder = msgspec.msgpack.Decoder(Call)
         self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
+        self._decline_checks: dict[str, Callable[[], bool]] = {}
         self._jobs = _stored_jobs(store)
         self._writes = StepWrites()
         # The calls that were closed or found to run, in that order, each with the monotonic time.
@@ -77,7 +78,8 @@ class Calls:
         ``synced_at``: the last sync point of its checkout.
         """
         full = tree.full(reading.path)
-        calls, jobs = self.open(), [running.job for running in self._jobs]
+        calls = [call for call in self.open() if not self._was_declined(call)]
+        jobs = [running.job for running in self._jobs]
         worktree = Worktree(root, files.written_at(f"{root}/.git") if os.path.isfile(f"{root}/.git") else 0.0)
         # An edit needs no scope: it writes only the files that it names.
         scopes = [call.scope for call in calls if call.reason != file_writers.EDIT]
@@ -114,6 +116,11 @@ class Calls:
             return inquiry.cause(inquiry.whole())._replace(divide=divide)
         return concluded(inquiry.whole())._replace(restores=restores)
 
+    def _was_declined(self, call: Call) -> bool:
+        """No hook reports a no, so the call stays open for a moment after it. It cannot write then."""
+        check = self._decline_checks.get(_key(call))
+        return call.running_since is None and check is not None and check()
+
     def written_by(self, call: Call) -> list[str]:
         """The absolute paths in which the open ``call`` has certainly written."""
         return self._writes.paths(call)
@@ -122,10 +129,12 @@ class Calls:
         """``call`` is new. Without ids, an earlier call with the same input has had its id."""
         self._writes.forget(call)
 
-    def put(self, call: Call) -> None:
+    def put(self, call: Call, was_declined: Callable[[], bool] | None = None) -> None:
         """Open ``call``, or note that it runs. Changes that were attributed to it meanwhile are settled."""
         with self._lock, self._store.transaction():
             self._open[_key(call)] = call
+            if was_declined:
+                self._decline_checks[_key(call)] = was_declined
             self._store.put_fact(_KIND, _key(call), msgspec.msgpack.encode(call))
             if call.running_since is not None:
                 self._decided.append((time.monotonic(), replace(call, steps=None)))
@@ -135,6 +144,7 @@ class Calls:
         """If ``call`` never ran, what changed meanwhile is not its own. ``successor`` opens in the same transaction."""
         with self._lock, self._store.transaction():
             self._open.pop(_key(call), None)
+            self._decline_checks.pop(_key(call), None)
             self._store.put_fact(_KIND, _key(call), None)
             self._decided.append((time.monotonic(), replace(call, steps=None)))
             # A call may be opened again, when only a part of it has ended.

@@ -112,8 +112,8 @@ class OpenCalls:
         with self._lock:
             return {call.agent for call in self._calls.values() if top(call.agent) == session and not call.has_ended}
 
-    def follow(self, session: str | None = None) -> list[ToolCall]:
-        """Notice starts and ends that no hook reports, in one session or all. Returns the calls that were cancelled."""
+    def follow(self, session: str | None = None) -> None:
+        """Notice starts and ends that no hook reports, in one session or all."""
         with self._lock:
             calls = [call for call in self._calls.values() if not call.has_ended and session in (None, top(call.agent))]
         self._look_for_processes(calls)
@@ -121,7 +121,6 @@ class OpenCalls:
         self._abandon([(call.agent, call.id) for call in cancelled], interrupted=True)
         for call in calls:
             call.notice_exit()
-        return cancelled
 
     def forget_jobs(self, agent: str) -> None:
         """No background job or subagent of ``agent`` runs any more."""

@@ -85,13 +85,14 @@ class ToolCall:
         self.began = time.time()
         self._stages = stages
         self._guard = stages.guard
-        self._record = HistoryRecord(stages.guard.work.histories, agent, call_id)
+        self._record = HistoryRecord(stages.guard.work.histories, agent, call_id, self._was_declined)
         # What `begin` remembers for `end` and `abandon`.
         self._intent: Intent | None = None
         self._edits: dict[str, AnnouncedEdit] = {}
         self._snapshot: Snapshot | None = None
         self._branch_tips: list[BranchTips] = []
         self._transcript = ""
+        self._last_read: tuple[int, transcripts.Cancelled | None] = 0, None
         self._kept_edits: Edits | None = None
         self._home: Checkout | None = None
         self._openings: list[_Opening] = []
@@ -223,9 +224,15 @@ class ToolCall:
 
     def cancelled(self) -> transcripts.Cancelled | None:
         """What the agent's transcript says. Claude Code runs no hook when the person declines or stops a call."""
-        return transcripts.cancelled(self._transcript, self.id) if self._transcript else None
+        size = transcripts.size(self._transcript)
+        if size != self._last_read[0]:
+            self._last_read = size, transcripts.cancelled(self._transcript, self.id)
+        return self._last_read[1]
 
     # ---- where no hook reports the end ----
+
+    def _was_declined(self) -> bool:
+        return self.cancelled() is not None and self._ran_since() is None
 
     def _ran_since(self) -> float | None:
         """None unless the call is known to have run."""

@@ -120,10 +120,11 @@ class TurnEnds:
         self._background.pop(session, None)
 
     def tend(self) -> None:
-        """Periodic: notice the interrupts that no hook reports."""
-        for call in self._calls.follow():
-            if call.agent == top(call.agent) and (activity := self._working.get(call.agent)):
-                self.stop(call.agent, activity.home, at=call.began)
+        """Periodic: notice the interrupts that no hook reports.
+
+        A declined call is none, since the agent goes on if the no has a reason. Otherwise an interrupt is logged too.
+        """
+        self._calls.follow()
         for agent in [*self._working]:
             self._notice_interrupt(agent)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -34,12 +34,13 @@ def stored_calls(histories: Histories) -> Iterator[tuple[RepositoryHistory, Call
 
 
 class HistoryRecord:
-    """Methods may raise `CheckoutError`."""
+    """Methods may raise `CheckoutError`. ``was_declined``: tells whether the person has said no to the call."""
 
-    def __init__(self, histories: Histories, agent: str, call_id: str) -> None:
+    def __init__(self, histories: Histories, agent: str, call_id: str, was_declined: Callable[[], bool]) -> None:
         self._histories = histories
         self._agent = agent
         self._id = call_id
+        self._was_declined = was_declined
         self._was_opened = False
 
     def open(
@@ -74,7 +75,7 @@ class HistoryRecord:
         for history in histories:
             if not self._was_opened:
                 history.calls.forget_writes(call)
-            history.calls.put(call)
+            history.calls.put(call, self._was_declined)
         self._was_opened = True
 
     def mark_running(self, since: float) -> None:

@@ -37,6 +37,14 @@ def of(event: AgentEvent) -> str:
     return DIALECTS[event.harness].transcript_of(event)
 
 
+def size(transcript: str) -> int:
+    """In bytes, 0 if it is missing. Each new entry changes it."""
+    try:
+        return os.path.getsize(transcript)
+    except (OSError, ValueError):
+        return 0
+
+
 def cancelled(transcript: str, call_id: str) -> Cancelled | None:
     """Only Claude Code logs this in a form that we read."""
     started = 0.0

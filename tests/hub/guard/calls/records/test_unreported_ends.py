@@ -276,3 +276,17 @@ def test_an_idle_teammate_keeps_its_work_until_the_team_is_gone(box, repo):
     assert (is_working(box, xena), is_working(box, claude.name)) == (True, False)
     claude.event("Stop", background_tasks=[])
     assert owners(box)["src/a.py"] == [claude.name]
+
+
+def test_after_a_no_the_persons_save_is_theirs_and_the_agent_keeps_its_turn(box, repo):
+    claude, transcript = SimulatedAgent.started(box), box.home / "transcript.jsonl"
+    claude.event("UserPromptSubmit", prompt="generate it")
+    claude.begin("Bash", {"command": "./generate"}, tool_use_id="call", transcript_path=str(transcript))
+    result = {"tool_use_id": "call", "is_error": True, "content": "The user doesn't want to proceed."}
+    log(transcript, message={"content": [result]})
+    box.write("after")
+    assert owners(box) == {"after": PERSON}
+    with store_of(box.env, box.cwd) as store:
+        until(lambda: not store.facts("call"))
+    claude.write("typed")
+    assert "typed" in box.done("synapse-git", "diff", claude.name, "--turn", "1")
