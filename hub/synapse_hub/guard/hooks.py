@@ -41,6 +41,7 @@ from synapse_hub.guard.claims.after_adoption import AfterAdoption
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.after_split import AfterSplit
 from synapse_hub.guard.claims.after_undo import AfterUndo
+from synapse_hub.guard.claims.before_undo import BeforeUndo
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.claim_passing import ClaimPassing
@@ -112,6 +113,7 @@ class Hooks:
         self._claim_ends = claim_ends = ClaimEnds(services, event_loop, work, passing)
         guard_log = GuardLog(services, event_loop)
         after_commit = AfterCommit(services, event_loop, sessions, work, authorship, claim_ends)
+        self.before_undo = BeforeUndo(claims, state_env)
         self.after_undo = AfterUndo(sessions, work, claim_ends)
         self.after_split = AfterSplit(sessions, self.after_undo)
         self._claimed_worktrees = ClaimedWorktrees(services, checkouts, after_commit)

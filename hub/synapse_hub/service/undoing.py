@@ -7,56 +7,38 @@ import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from synapse_git.agents import agent_names, later_sessions
-from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC
+from synapse_git.agents import later_sessions
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.history.storage import activity
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts.changed_paths import Paths, in_tree
-from synapse_hub.core.claim import comparable
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.service.teams.machine_claims import MachineClaims
 from synapse_hub.watch.histories import Histories
 
 
 class Undoing(NamedTuple):
-    """``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it."""
+    """``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
+
+    ``check_claims``: raises `Rejected` unless the agent may edit those files.
+    """
 
     histories: Histories
     checkout_at: Callable[[str], Checkout]
     after: Callable[[Checkout, Request, Outcome, float], None]
-    claims: MachineClaims
+    check_claims: Callable[[str, Checkout, Sequence[str]], None]
 
     def undo(self, root: str, request: Request) -> Outcome:
         """Not for the event loop. Raises: Rejected, SynapseError."""
         here, began = self.checkout_at(root), time.time()
         if request.actor and not later_sessions.may_act_for(request.actor, request.writer, here.outer.root, os.environ):
             raise Rejected("NOT_OWNER", "an agent may undo only its own changes, and those of an earlier session")
-        if request.actor and request.committed:
-            self._check_claims(here, request)
+        if request.actor and request.committed and not (request.dry_run or request.lists_changes):
+            planned = _undo_in(self.histories, here, request._replace(dry_run=True))
+            self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
         outcome = _undo_in(self.histories, here, request)
         self.after(here, request, outcome, began)
         return outcome
-
-    def _check_claims(self, here: Checkout, request: Request) -> None:
-        """Keep an agent's undo of a commit, which is a new edit, out of what others have claimed by hand."""
-        exempt = (request.actor, agent_names.person(os.environ))
-        held = []
-        for claim in self.claims.around(here.namespace(), here.tree()):
-            is_exempt = any(agent_names.related(claim.owner, name) for name in exempt)
-            if not (is_exempt or claim.task_id.startswith(AUTOMATIC)):
-                held.append(claim)
-        if not held:
-            return
-        planned = _undo_in(self.histories, here, request._replace(dry_run=True))
-        for path in in_tree([file.path for file in (planned.preview or planned).done], here):
-            for claim in held:
-                if Paths(claim.scope()).touch(*comparable(claim.worktree, [path])):
-                    what = f"{repo_paths.show(path)} is held by {texts.said(claim.owner)}"
-                    raise Rejected("SCOPE_CONFLICT", f"{what}. Nothing was undone. Try again after its release")
 
 
 def _undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:

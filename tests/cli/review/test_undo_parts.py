@@ -147,3 +147,13 @@ def test_an_agents_undo_of_a_commit_stays_out_of_a_later_claim(box, work):
     assert "b is held by ana" in work.agent.run(undo, check=False).result.text
     work.agent.run(f"{undo} -- a")
     assert remaining(work) == "b1 b4 b7"
+
+
+def test_an_agents_undo_of_a_commit_needs_a_yes_under_the_persons_claim(box, work):
+    work.turn("git commit -qam turn")
+    box.done("synapse-git", "claim", "b")
+    undo = "synapse-git undo --turn 1 --committed"
+    assert "The user has claimed b" in work.agent.run(undo, check=False).result.text
+    assert box.done("git", "diff") == ""
+    work.agent.run(undo, yes=True)
+    assert remaining(work) == ""

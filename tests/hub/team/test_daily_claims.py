@@ -300,3 +300,16 @@ def test_a_hub_of_an_earlier_release_goes_on_locking(box, tmp_path, old_role):
         assert "src/a.py" in held(old)
         earlier.run("git commit -qam mine")
         until_held((old, new), "docs/guide.md")
+
+
+@on("lock-member", "warn-member")
+def test_an_agents_undo_of_a_commit_stays_out_of_a_colleagues_claim(machines):
+    here, there = machines
+    agent = SimulatedAgent.started(here)
+    agent.append("src/a.py")
+    agent.run("git commit -qam turn && git push -q")
+    until_held(machines)
+    there.done("synapse-git", "claim", "src/a.py", agent="ana")
+    until_observed(here, there, 1)
+    said = agent.run("synapse-git undo --last --committed", check=False).result.text
+    assert f"src/a.py is held by {there.name}/ana" in said and here.done("git", "diff") == ""

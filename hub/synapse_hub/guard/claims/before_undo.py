@@ -1,0 +1,44 @@
+"""Check an agent's undo of committed lines against the claims, since it is a new edit of those files."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts.changed_paths import Paths, in_tree
+from synapse_hub.core.claim import comparable
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.sessions.approvals import ApprovalWithinCall
+
+
+class BeforeUndo:
+    """``env`` leads to the hub's state directory. Not for the event loop."""
+
+    def __init__(self, claims: ClaimChecks, env: Mapping[str, str]) -> None:
+        self._claims = claims
+        self._env = env
+
+    def check(self, agent: str, here: Checkout, files: Sequence[str]) -> None:
+        """A claim of the person needs their yes, and anybody else's refuses. Raises: Rejected, SynapseError."""
+        paths = self._without_exempt(agent, here, in_tree(files, here))
+        if problem := self._claims.judge_edit(agent, here, paths, tells_holder=False):
+            detail = ". ".join(line.strip() for line in texts.refusal(problem | {"reason": "", "fix": ""}))
+            raise Rejected(problem["reason"], detail, "Nothing was undone. Tell the user, or try again later")
+        try:
+            ApprovalWithinCall(self._env, agent).require(self._claims.persons.questions(agent, here, paths))
+        except Objection as objection:
+            question, _, fix = str(objection).partition("\n")
+            raise Rejected("SCOPE_CONFLICT", f"Nothing was undone. {question}", fix.replace("\n", " ")) from objection
+
+    def _without_exempt(self, agent: str, here: Checkout, paths: list[str]) -> list[str]:
+        """Leave out what the agent's session holds, and what edits have claimed here: an undo keeps their lines."""
+        for claim in self._claims.machine.around(here.namespace(), here.tree()):
+            if claim.task_id.startswith(AUTOMATIC) or agent_names.related(claim.owner, agent):
+                scope = Paths(claim.scope())
+                paths = [path for path in paths if not scope.touch(*comparable(claim.worktree, [path]))]
+        return paths
