@@ -101,3 +101,12 @@ def test_an_agents_own_stash_gives_no_doubt(box, repo):
     edit = "sed -i.bak s/AGENT/AGENT2/ long && rm long.bak"
     clone.turn(put(60, "AGENT"), "git stash -q", "git rebase -q main", f"git stash pop -q && {edit}")
     assert clone.shown(clone.agent.name) == ["+AGENT2"]
+
+
+def test_your_removal_is_in_the_stash_after_one_call_has_stashed_and_formatted(box, repo):
+    clone = Clone(box)
+    clone.sh("git show HEAD:long | grep -v FEATURE >long")
+    clone.turn("git stash -q && perl -pi -e 's/^FEATURE/FEATURE /' long")
+    assert (clone.in_turn(), clone.shown("you")) == (["+FEATURE", "-FEATURE"], ["+NOTES"])
+    box.done("synapse-git", "undo", "--last")
+    assert box.done("git", "diff") == ""

@@ -58,3 +58,10 @@ def test_a_recovered_line_keeps_its_owner(here):
     here.sh(ONE)
     here.driver.record(Cause(restores=True))
     assert here.owners("a") == ["ana"]
+
+
+def test_a_deletion_is_not_that_of_an_agent_that_once_moved_the_file_away_and_back(here):
+    here.by("ana", "git mv a away")
+    here.by("ana", "git mv away a")
+    here.by("ben", "rm a")
+    assert here.owners("a") == ["ben"]

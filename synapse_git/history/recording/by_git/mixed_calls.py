@@ -71,21 +71,48 @@ class MixedCalls:
         self._merges: dict[float, str] = {}
 
     def version_by_git(self, reading: Reading, cause: Cause) -> tuple[Reading, Cause] | None:
-        """The file as the call's merge or pop left it, if that is known and the call has written it again."""
+        """The file as the call's stash, pop or merge left it, if that is known and the call has written it again."""
+        by_git = cause._replace(writer=replace(cause.writer, doubt=""), kind=CallKind.ONLY_GIT, quoted=False)
+        if self._was_stashed(reading, cause):
+            return self._version(reading, reading.base, by_git)
         if not _may_be_mixed(reading, cause) or not _can_take_a_version(reading):
             return None
-        by_git = cause._replace(writer=replace(cause.writer, doubt=""), kind=CallKind.ONLY_GIT, quoted=False)
         if merge := self._merge(cause):
             result = self._tree.objects.entry(merge, reading.path)
             by_git = cause._replace(writer=replace(by_git.writer, how="git"))
         else:
             result = self._popped(reading, cause)
-        if result is None or result == reading.base or not stat.S_ISREG(result.mode):
+        if result == reading.base:
+            return None
+        return self._version(reading, result, by_git)
+
+    def _version(self, reading: Reading, result: TreeEntry | None, by_git: Cause) -> tuple[Reading, Cause] | None:
+        if result is None or not stat.S_ISREG(result.mode):
             return None
         content = self._tree.objects.read(result.id, HISTORY_MAX_FILE_BYTES)
         if content is None or content == reading.stored:
             return None
         return shares.with_content(reading, content), by_git
+
+    def _was_stashed(self, reading: Reading, cause: Cause) -> bool:
+        """Has the call left the recorded version in the stash? Then the file was as HEAD has it in between."""
+        old, objects = reading.old, self._tree.objects
+        may_stash_and_write = cause.began and not cause.exact and cause.kind in (CallKind.TYPES, CallKind.UNKNOWN)
+        if not may_stash_and_write or old is None or old.base != reading.base_key:
+            return False
+        dropped = self._stashes.dropped_since(cause.began)
+        for entry, seen in self._stashes.recent():
+            if seen < cause.began or entry.id in dropped or not _is_plain(reading):
+                continue
+            # With --keep-index or with paths, an entry also has staged changes that stay in the file.
+            was_staged = objects.entry(entry.index, reading.path) != reading.base
+            stashed = self._content(objects.entry(entry.id, reading.path))
+            if not was_staged and stashed.blob == (old.stored or old.copy.blob):
+                # The entry may be another worktree's, or made by `git stash create`, which leaves the file.
+                added = _parts(stashed) - _parts(self._content(reading.base))
+                still_added = _parts(content_of(reading.stored, reading.mode)) - _parts(self._content(reading.base))
+                return reading.blob != old.copy.blob and not added & still_added
+        return False
 
     def _popped(self, reading: Reading, cause: Cause) -> TreeEntry | None:
         """A pop onto the version that the entry was made of gives the entry's. Git drops the entry only on success."""
@@ -178,8 +205,11 @@ def _may_be_mixed(reading: Reading, cause: Cause) -> bool:
 
 def _can_take_a_version(reading: Reading) -> bool:
     """Git merges only into files without changes, so a recorded one has not been merged into since."""
-    is_plain = stat.S_ISREG(reading.mode) and bool(reading.blob) and not shares.is_filtered(reading)
-    return is_plain and reading.old is None
+    return _is_plain(reading) and reading.old is None
+
+
+def _is_plain(reading: Reading) -> bool:
+    return stat.S_ISREG(reading.mode) and bool(reading.blob) and not shares.is_filtered(reading)
 
 
 def _parts(content: Content) -> Counter[bytes]:

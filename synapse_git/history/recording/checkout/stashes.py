@@ -16,12 +16,13 @@ _DROPPED_KEPT_S = 60.0
 
 
 class Commit(NamedTuple):
-    """``untracked``: for an entry of the stash, the commit that holds its untracked files."""
+    """For an entry of the stash, ``untracked`` and ``index`` are the commits with its untracked and staged files."""
 
     id: str
     at: float
     parent: str
     untracked: str
+    index: str = ""
 
     def entry(self, objects: GitObjects, path: str) -> TreeEntry | None:
         return objects.entry(self.id, path) or objects.entry(self.untracked, path)
@@ -35,8 +36,8 @@ def read_commit(objects: GitObjects, commit: str) -> Commit | None:
     header = raw.partition(b"\n\n")[0]
     parents = [one.decode() for one in re.findall(rb"(?m)^parent (\w+)$", header)]
     date = re.search(rb"(?m)^committer .* (\d+) \S+$", header)
-    first, _, third, *_ = *parents, "", "", ""
-    return Commit(commit, float(date[1]) if date else 0.0, first, third)
+    first, second, third, *_ = *parents, "", "", ""
+    return Commit(commit, float(date[1]) if date else 0.0, first, third, second)
 
 
 def changed_paths(tree: WorkingTree, commit: Commit) -> list[str]:

@@ -183,8 +183,9 @@ class Returns:
         """
         entry, writer = stored.entry, draft.cause.writer
         if not draft.reading.mode and not entry.stashed and not draft.cause.restores:
-            # Deleting the file again is a repair only if the same agent had restored it.
-            return bool(writer.agents and entry.victims) and not writer.has_same_actor(entry.writer)
+            # Deleting the file again is a repair if its writer had restored it, or the person reverses a loss.
+            is_persons_repair = bool(entry.victims) and not writer.agents
+            return not (is_persons_repair or writer.has_same_actor(entry.writer))
         if entry.stashed:
             return is_typed_over_stash(self._tree, draft, back, since=entry.at)
         if not _may_be_typed(draft) or (draft.cause.kind is CallKind.RESTORES and not draft.cause.quoted):
@@ -298,6 +299,10 @@ def _is_a_return(back: Sequence[Undone], added: Counter[bytes], removed: Counter
     """Two writers seldom add the same lines, but may well remove or format the same. Then that must be all."""
     if any(added[text] > removed[text] and is_significant(text) for hunk in back for text in hunk.added):
         return True
-    explained = {text for hunk in back for text in (*hunk.added, *hunk.removed)}
-    changed = (text for text in (*+added, *+removed) if is_significant(text) and not text.startswith(b"\0"))
-    return bool(back) and explained.issuperset(changed)
+    other_added, other_removed = set(+added), set(+removed)
+    for hunk in back:
+        other_added.difference_update(hunk.added)
+        # A line that was reformatted in an uncommitted file has no removal on record.
+        other_removed.difference_update(hunk.removed, hunk.added)
+    is_more = any(is_significant(text) and not text.startswith(b"\0") for text in other_added | other_removed)
+    return bool(back) and not is_more
