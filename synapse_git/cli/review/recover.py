@@ -19,8 +19,10 @@ from synapse_git.cli.common import output, patterns
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
-from synapse_git.cli.review.recover_listing import document_of, list_lost, list_versions, moment, versions_at, whence
+from synapse_git.cli.review.recover_listing import document_of, list_lost, list_versions, versions_at, whence
 from synapse_git.history.recovery import databases
+from synapse_git.history.recovery.loss_ids import LossId
+from synapse_git.history.recovery.moments import moment
 from synapse_git.history.recovery.recover import Archive, Failure, Outcome, Progress, Recovered, UndoneAgain, Way
 from synapse_git.history.storage import activity, legacy_versions, upkeep
 from synapse_git.history.storage.versions import Version
@@ -44,6 +46,7 @@ _PROGRESS_EVERY = 200
 )
 @click.option("--list", "only_list", is_flag=True, help="List the saved versions of PATH.")
 @click.option("--undo", metavar="ID", type=text, help="Reverse this undo, not the last loss. `undo` prints the ID.")
+@click.option("--loss", metavar="ID", type=LossId.parse, help="Restore this loss, not the last. Its report has the ID.")
 @click.option("--force", is_flag=True, help="Replace the whole file, instead of merging the lost lines into it.")
 @click.option(
     "--beside", is_flag=True, help="Write the saved version to PATH.recovered-N, and leave the file as it is."
@@ -55,6 +58,7 @@ def recover(
     at: datetime | None,
     only_list: bool,
     undo: str | None,
+    loss: LossId | None,
     force: bool,
     beside: bool,
     forget: bool,
@@ -72,13 +76,15 @@ def recover(
         raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
     if undo is not None and (not undo or not paths or at or only_list or forget):
         raise UsageError("--undo takes paths, and only --force or --beside: synapse-git recover PATH --undo ID")
+    if loss and (not paths or at or only_list or forget or undo):
+        raise UsageError("--loss takes paths, and only --force or --beside: synapse-git recover PATH --loss ID")
     if beside and (not paths or only_list or force):
         raise UsageError("--beside takes paths, and neither --list nor --force: synapse-git recover PATH --beside")
     if at and not paths:
         raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
     switches = {"--list": only_list, "--force": force, "--beside": beside, "--forget": forget}
     for given in paths:
-        _refuse_pattern(context, given, _option_words(switches, at, undo))
+        _refuse_pattern(context, given, [*_option_words(switches, at), *_choice_words(undo, loss)])
     if forget:
         _forget(context, paths)
     elif not paths:
@@ -87,16 +93,23 @@ def recover(
         list_versions(context, paths)
     else:
         way = Way.REPLACE if force else Way.BESIDE if beside else Way.MERGE
-        _bring_back(context, paths, _instant(at), undo or "", way)
+        _bring_back(context, paths, _instant(at), undo or "", loss, way)
 
 
-def _option_words(switches: Mapping[str, bool], at: datetime | None, undo: str | None) -> list[str]:
+def _option_words(switches: Mapping[str, bool], at: datetime | None) -> list[str]:
     words = [name for name, is_given in switches.items() if is_given]
     if at:
         words += ["--at", at.isoformat().removeprefix("1900-01-01T")]  # the date of a time that was typed without one
-    if undo:
-        words += ["--undo", undo]
     return words
+
+
+def _choice_words(undo: str | None, loss: LossId | None) -> list[str]:
+    """The option that says what to reverse, for advice that has to repeat it."""
+    if undo:
+        return ["--undo", undo]
+    if loss:
+        return ["--loss", str(loss)]
+    return []
 
 
 def _refuse_pattern(context: Context, given: str, options: Sequence[str]) -> None:
@@ -117,7 +130,7 @@ def _archive(opened: Opened) -> Archive:
     return opened.archive
 
 
-def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, way: Way) -> None:
+def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, loss: LossId | None, way: Way) -> None:
     progress = partial(_show_progress, context)
     outcomes, problems, places = list[Outcome](), list[str](), list[Opened]()
     with OpenHistories(context) as histories:
@@ -134,7 +147,7 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, wa
                 if undo:
                     outcomes.append(_reverse_undo(group, undo, progress, way))
                 elif not _came_with_database(place, outcomes):
-                    outcomes.append(_archive(place).bring_back(place.root, place.path, at, progress, way))
+                    outcomes.append(_archive(place).bring_back(place.root, place.path, at, progress, way, loss))
             except CheckoutError as error:
                 problems.append(str(error))
         recovered = [one for outcome in outcomes for one in outcome.recovered]
@@ -149,12 +162,13 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, wa
     problems += [f"{repo_paths.show(one.version.path)} was not restored: {one.why}" for one in failed]
     if len(problems) > _SHOWN:
         problems[_SHOWN:] = [f"and {len(problems) - _SHOWN} more were not restored"]
-    problems += _other_ways(context, failed, undo)
+    choice = _choice_words(undo, loss)
+    problems += _other_ways(context, failed, choice)
     if not recovered:
         raise CheckoutError("\n".join([*problems, *hints]))
     document = {
         "recovered": [*map(_document, recovered)],
-        "missing": [_failure_document(context, one, undo) for one in failed],
+        "missing": [_failure_document(context, one, choice) for one in failed],
         "deleted": repo_paths.paths_to_wire([path for _, files in deleted for path in files]),
     }
     earlier = sum(outcome.earlier for outcome in outcomes)
@@ -173,19 +187,17 @@ def _document(one: Recovered) -> dict[str, Any]:
     }
 
 
-def _failure_document(context: Context, one: Failure, undo: str) -> dict[str, Any]:
-    return document_of(one.version) | {"why": ". ".join([one.why, *_other_ways(context, [one], undo)])}
+def _failure_document(context: Context, one: Failure, choice: Sequence[str]) -> dict[str, Any]:
+    return document_of(one.version) | {"why": ". ".join([one.why, *_other_ways(context, [one], choice)])}
 
 
-def _other_ways(context: Context, failed: Sequence[Failure], undo: str) -> list[str]:
+def _other_ways(context: Context, failed: Sequence[Failure], choice: Sequence[str]) -> list[str]:
     """Advice for files that cannot be merged. Replacing one may revert others' work, so no agent is told to."""
     paths = [one.version.full for one in failed if one.is_unmergeable]
     if not paths:
         return []
     # Each file is named, however many there are: their directory may have other losses.
-    command = f"synapse-git recover {' '.join(map(_typed, paths))}"
-    if undo:
-        command += f" --undo {texts.shell(undo)}"
+    command = " ".join(["synapse-git recover", *map(_typed, paths), *map(texts.shell, choice)])
     ways = [f"To merge by hand, write the saved version beside the present one: {command} --beside"]
     if not agent_names.by_agent(context.env):
         ways.append(f"To back up the present one and replace all of it: {command} --force")

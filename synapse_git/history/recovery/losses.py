@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines.writers import Writer, names
+from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo.git_objects import GITLINK
@@ -21,16 +22,12 @@ _MAX_TYPED_PATHS = 10
 
 
 class Loss(NamedTuple):
-    """What one writer took from the same owners in the checkout at ``root``. An empty name is the person's.
-
-    ``later_paths``: the files of later removals. `recover` of a directory brings back only the last one in it.
-    """
+    """What one writer took from the same owners in the checkout at ``root``. An empty name is the person's."""
 
     root: str
     writer: Writer
     victims: tuple[str, ...]
     entries: Sequence[Stored]
-    later_paths: Collection[str] = ()
 
     @property
     def paths(self) -> list[str]:
@@ -70,11 +67,9 @@ class Loss(NamedTuple):
         paths = sorted(self.kept)
         if len(paths) > _MAX_TYPED_PATHS:
             above = (one for one in repo_paths.upwards(paths[0]) if repo_paths.covers(one, paths[-1]))
-            directory = next(above)
-            if not any(repo_paths.covers(directory, path) for path in self.later_paths):
-                paths = [directory]
+            paths = [next(above)]
         typed = " ".join(texts.shell(f"{self.root}/{path}".rstrip("/")) for path in paths)
-        return f"synapse-git recover {typed}"
+        return f"synapse-git recover {typed} --loss {LossId.of(self.entries)}"
 
     def _advice(self) -> str:
         if all(copy.outdated for copy in self.kept.values()):
@@ -104,15 +99,7 @@ def recent(store: Store) -> list[Loss]:
     now = time.time()
     found = store.reported_removals(after=now - _SHOWN_S)
     news = (one for one in found if one.entry.writer.agents or one.entry.at > now - _SHOWN_IF_BY_PERSON_S)
-    return [_with_later_paths(store, loss) for loss in grouped(store, (one for one in news if one.entry.victims))]
-
-
-def _with_later_paths(store: Store, loss: Loss) -> Loss:
-    if len(loss.entries) <= _MAX_TYPED_PATHS:
-        return loss
-    call = loss.entries[0].entry.call
-    later = store.unstashed_removals(loss.entries[0].worktree, after=loss.at, limit=-1)
-    return loss._replace(later_paths={stored.path for stored in later if not call or stored.entry.call != call})
+    return grouped(store, (one for one in news if one.entry.victims))
 
 
 def still_open(store: Store, loss: Loss) -> Loss:
@@ -128,4 +115,4 @@ def still_open(store: Store, loss: Loss) -> Loss:
         before = versions.before(store, loss.root, one)
         if not before.stands_at(before.full):
             entries.append(one)
-    return _with_later_paths(store, loss._replace(entries=entries))
+    return loss._replace(entries=entries)

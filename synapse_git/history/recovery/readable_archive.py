@@ -9,6 +9,7 @@ from functools import partial
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
+from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
@@ -24,8 +25,10 @@ class ReadableArchive(Archive):
         super().__init__(store, common_dir)
         self._access = access
 
-    def lost(self, wanted: Callable[[Version], bool] = lambda _: True, *, generated: bool = False) -> list[Version]:
-        return [*map(self._guarded, super().lost(wanted, generated=generated))]
+    def lost(
+        self, wanted: Callable[[Version], bool] = lambda _: True, *, generated: bool = False, loss: LossId | None = None
+    ) -> list[Version]:
+        return [*map(self._guarded, super().lost(wanted, generated=generated, loss=loss))]
 
     def versions(self, root: str, path: str) -> list[Version]:
         return [*map(self._guarded, super().versions(root, path))]

@@ -18,6 +18,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.recorder import Cause, Recorder
 from synapse_git.history.recovery import beside, databases
+from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.write_back import replacer_for, write_back
 from synapse_git.history.storage import legacy_versions, selection, versions
@@ -117,22 +118,32 @@ class Archive:
                 tree = WorkingTree(one.root, git_dir, objects)
                 Recorder(self.store, one, tree).record(None, partial(_cause, calls, tree, one.synced_at))
 
-    def lost(self, wanted: Callable[[Version], bool] = lambda _: True, *, generated: bool = False) -> list[Version]:
+    def lost(
+        self, wanted: Callable[[Version], bool] = lambda _: True, *, generated: bool = False, loss: LossId | None = None
+    ) -> list[Version]:
         """For each file the last content that was lost or removed, and is in no branch; newest first.
 
-        ``generated``: also of the ignored files that programs write.
+        ``generated``: also of the ignored files that programs write. ``loss``: only what that one took.
         """
         by_file: dict[str, list[Version]] = {}
         every = filter(wanted, [*versions.removed(self.store, generated=generated), *self._lost_earlier()])
         for version in sorted(every, key=lambda one: -one.until):
             by_file.setdefault(version.full, []).append(version)
+        found = []
         with self._reversals() as reversals:
-            found = [last for of_file in by_file.values() if (last := _last_open(of_file, reversals))]
+            for of_file in by_file.values():
+                for version in _joined(of_file):
+                    if self._is_part_of(version, loss) and not reversals.is_back(version):
+                        found.append(version)
+                        break
         committed = self._committed(found)
         found = [
             version for version in found if version.was_undone or (version.path, version.copy.blob) not in committed
         ]
         return sorted(found, key=lambda one: (-one.until, one.path))
+
+    def _is_part_of(self, version: Version, loss: LossId | None) -> bool:
+        return loss is None or any(loss.includes(self.store, step) for step in version.steps)
 
     def replaced(self) -> list[Version]:
         """The contents with the person's uncommitted lines that an edit quoted and took out, newest first.
@@ -153,33 +164,44 @@ class Archive:
         found += [version for version, _ in self._earlier() if version.path == path]
         return sorted([one for one in found if one.root == root] or found, key=lambda one: -one.copy.at)
 
-    def bring_back(self, root: str, path: str, at: float, progress: Progress, way: Way) -> Outcome:
+    def bring_back(
+        self, root: str, path: str, at: float, progress: Progress, way: Way, loss: LossId | None = None
+    ) -> Outcome:
         """A file, or the last loss beneath a directory. With ``at`` (Unix seconds): as it was then.
 
-        With ``at``, nothing is merged.
+        With ``at``, nothing is merged. ``loss``: bring that back in place of the last one.
         """
         target = f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}".rstrip("/")
         if at and way is Way.BESIDE:
             return self._write_beside(self._as_of(root, path, target, at), at)
         if at:
             return self._write_all(self._as_of(root, path, target, at), progress, at=at, force=True)
-        lost = self.lost(lambda one: repo_paths.covers(target, one.full) or repo_paths.covers(path, one.path))
+        lost = self.lost(
+            lambda one: repo_paths.covers(target, one.full) or repo_paths.covers(path, one.path), loss=loss
+        )
         beneath = [one for one in lost if repo_paths.covers(target, one.full)]
         if not beneath and path:
-            beneath = self.lost(lambda one: repo_paths.covers(target, one.full), generated=True)
+            beneath = self.lost(lambda one: repo_paths.covers(target, one.full), generated=True, loss=loss)
         if not beneath and not os.path.lexists(target):  # it may have been lost in another worktree
             beneath = [one._replace(root=root) for one in lost if repo_paths.covers(path, one.path)]
         elif not beneath:
             beneath = [one._replace(root=root) for one in lost if one.path == path and not os.path.isdir(one.root)]
+        if not beneath and loss:
+            raise CheckoutError(
+                f"what the loss {loss} took from {repo_paths.show(path or root)} is back already, "
+                "or is not on record. See what was lost: synapse-git recover"
+            )
         if not beneath:
             raise CheckoutError(self._why_nothing(root, path))
         one_file = [one for one in beneath if one.full == target][:1]
         if _swaps_file_and_directory(target, beneath):
             one_file = []
         if way is Way.BESIDE and one_file:
-            outcome = self._write_beside(self._not_yet_beside(target) or one_file)
-            has_earlier = bool(self._not_yet_beside(target))
+            outcome = self._write_beside(self._not_yet_beside(target, loss) or one_file)
+            has_earlier = bool(self._not_yet_beside(target, loss))
             return outcome._replace(recovered=[one._replace(has_earlier=has_earlier) for one in outcome.recovered])
+        if loss:
+            return self._reverse(one_file or beneath, progress, way)
         last = one_file or _last_loss_with_content(beneath)
         outcome = self._reverse(last, progress, way)
         return outcome._replace(earlier=0 if one_file else len(beneath) - len(last))
@@ -309,7 +331,7 @@ class Archive:
         kept_at = databases.write(self.store, database, replacer)
         return Recovered(database.main, version.root, kept_at, sidecars=database.sidecars)
 
-    def _not_yet_beside(self, target: str) -> list[Version]:
+    def _not_yet_beside(self, target: str, loss: LossId | None) -> list[Version]:
         """The file's last loss without a copy beside it. One that cannot be merged must not hide the earlier ones."""
         with self._reversals() as reversals:
 
@@ -317,7 +339,7 @@ class Archive:
                 has_content = one.full == target and bool(one.copy.mode) and one.is_kept
                 return has_content and not beside.is_written(reversals.at_present_path(one))
 
-            return self.lost(is_waiting)
+            return self.lost(is_waiting, loss=loss)
 
     def _write_beside(self, chosen: Sequence[Version], at: float = 0.0) -> Outcome:
         outcome = Outcome([], [])
@@ -388,8 +410,8 @@ def _committed_key(objects: GitObjects, commit: str, path: str) -> str:
     return entry.key if entry else ""
 
 
-def _last_open(removed: Sequence[Version], reversals: Reversals) -> Version | None:
-    """The last loss that is not back, of what was ``removed`` from one file, newest first."""
+def _joined(removed: Sequence[Version]) -> Iterator[Version]:
+    """Join what was ``removed`` from one file into losses, each with all its steps. Both are newest first."""
     while removed:
         loss, earlier = removed[0], []
         for version in removed[1:]:
@@ -397,10 +419,8 @@ def _last_open(removed: Sequence[Version], reversals: Reversals) -> Version | No
                 loss = version._replace(steps=version.steps + loss.steps)
             elif version.stored:  # of an earlier release's copies, only the last counts as lost
                 earlier.append(version)
-        if not reversals.is_back(loss):
-            return loss
+        yield loss
         removed = earlier
-    return None
 
 
 def _undo_id(undone: Version) -> str:

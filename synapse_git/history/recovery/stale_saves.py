@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
+from enum import Enum, auto
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
@@ -12,6 +13,14 @@ from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.store import Store, Stored
 
 _MAX_ENTRIES = 200
+
+
+class Correction(Enum):
+    """What a save did to an agent's lines. ``PUT_BACK``: to those that the agent had deleted."""
+
+    REMOVED = auto()
+    REPLACED = auto()
+    PUT_BACK = auto()
 
 
 def may_be_stale(store: Store, save: Stored) -> bool:
@@ -30,18 +39,25 @@ def may_be_stale(store: Store, save: Stored) -> bool:
     return write is None or _takes_out(store, entry, write)
 
 
-def places(store: Store, entry: Entry) -> list[int]:
+def places(store: Store, entry: Entry) -> dict[Correction, list[int]]:
     """The line numbers, after the save ``entry``, at which it has undone changes. Raises: HistoryError."""
     before, after = _lines(store, entry.before), _lines(store, entry.after)
     if before is None or after is None:
-        return []
+        return {}
     taken, revived = _undone(entry)
-    numbers, growth = [], 0
+    numbers = defaultdict[Correction, list[int]](list)
+    growth = 0
     for start, end, new in line_matching.hunks(before, after):
-        if _code(before[start:end]) & taken or _code(new) & revived:
-            numbers.append(start + growth + 1)
+        number = start + growth + 1
+        takes_lines = bool(_code(before[start:end]) & taken)
+        if takes_lines and _code(new):
+            numbers[Correction.REPLACED].append(number)
+        elif takes_lines:
+            numbers[Correction.REMOVED].append(number)
+        elif _code(new) & revived:
+            numbers[Correction.PUT_BACK].append(number)
         growth += len(new) - (end - start)
-    return numbers
+    return dict(numbers)
 
 
 def _changes_other_places(entry: Entry, before: Sequence[bytes], hunks: Iterable[Hunk]) -> bool:

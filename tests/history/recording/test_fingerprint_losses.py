@@ -3,6 +3,7 @@
 import pytest
 
 from synapse_git.history.recovery import losses
+from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.recover import Archive
 
 LIMIT = 20_000
@@ -106,5 +107,5 @@ def test_a_report_says_what_has_no_copy(here):
     (loss,) = losses.grouped(here.driver.store, here.driver.store.removals())
     assert loss.way_back() == (
         "No copy was kept of inner: it was a repository of its own. "
-        f"The rest has one. Bring it back: synapse-git recover {here.root}/note"
+        f"The rest has one. Bring it back: synapse-git recover {here.root}/note --loss {LossId.of(loss.entries)}"
     )

@@ -168,3 +168,16 @@ def test_work_comes_back_after_the_person_has_restored_what_an_agent_deleted(box
     box.done("git", "checkout", "-q", "src")
     box.done("synapse-git", "recover", given)
     assert (repo / "src/a.py").read_text() == WORK and (repo / "src/b.py").exists()
+
+
+def test_old_advice_brings_back_its_own_loss_and_no_later_one(box, repo, pair):
+    owner, other = pair
+    other.run_script("git checkout -q src")
+    advice = other.heard().partition("Bring it back: ")[2].splitlines()[0]
+    owner.append("src/a.py", "unwanted = True")
+    box.done("synapse-git", "undo", owner.name)
+    box.done("sh", "-c", advice)
+    assert (repo / "src/a.py").read_text() == WORK
+    assert "is back already" in box.run("sh", "-c", advice).text
+    assert (repo / "src/a.py").read_text() == WORK
+    assert box.synapse("recover", "src/a.py", "--loss", "last").code == 2

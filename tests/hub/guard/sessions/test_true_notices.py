@@ -89,7 +89,7 @@ class Day:
         if "into the stash" in notice:
             stashed = self.git("log", "-g", "-p", "-m", "--first-parent", "stash")
             return paths and all(any(line in stashed for line in self.missing(path)) for path in paths)
-        if re.search("rejected|removed or replaced|is gone", notice):
+        if re.search("rejected|(removed|replaced) lines of yours|is gone", notice):
             return paths and all(map(self.missing, paths))
         if "has committed" in notice:
             return paths and all(self.is_committed(path) for path in paths)

@@ -10,9 +10,11 @@ from typing import assert_never
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recovery import losses, stale_saves
+from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.recovery.reversal import Reversals
+from synapse_git.history.recovery.stale_saves import Correction
 from synapse_git.history.storage import location
 from synapse_git.history.storage.records import COMMIT_REWRITE
 from synapse_git.history.storage.store import Store
@@ -25,6 +27,11 @@ _PUT_BACK = "It was put back at once"
 _MAX_TRIED_FILES = 10
 _MAX_TRIED_BYTES = 200_000
 _MAX_NAMED_FILES = 20
+_CORRECTIONS = {
+    Correction.REMOVED: "removed lines of yours",
+    Correction.REPLACED: "replaced lines of yours",
+    Correction.PUT_BACK: "put back lines that you had removed",
+}
 
 
 def rejection(files: str) -> str:
@@ -75,7 +82,7 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
         case "rejected":
             return rejection(loss.files())
         case "corrected":
-            return f"The user has removed or replaced lines of yours in {_places(store, loss)}. Keep it that way."
+            return f"The user has {_corrections(store, loss)}. Keep it that way."
         case "taken" if not loss.writer.agents:
             return (
                 f"Your uncommitted work in {loss.files()} is gone, by a save or a discard outside of any agent. "
@@ -103,15 +110,21 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
             assert_never(notice.view)
 
 
-def _places(store: Store, loss: Loss) -> str:
-    """Such as ``a.py (at line 3, 9)``."""
-    named = []
+def _corrections(store: Store, loss: Loss) -> str:
+    """Such as ``removed lines of yours in a.py (at line 3, 9)``."""
+    by_action: dict[str, list[str]] = {}
     for stored in loss.entries[:_MAX_NAMED_FILES]:
-        place = repo_paths.show(stored.path)
-        if numbers := stale_saves.places(store, stored.entry):
-            place += f" (at line {texts.few([*map(str, numbers)])})"
-        named.append(place)
-    return texts.few(named, _MAX_NAMED_FILES, len(loss.entries))
+        path = repo_paths.show(stored.path)
+        places = stale_saves.places(store, stored.entry)
+        for correction, numbers in places.items():
+            lines = texts.few([*map(str, numbers)])
+            by_action.setdefault(_CORRECTIONS[correction], []).append(f"{path} (at line {lines})")
+        if not places:
+            by_action.setdefault("changed your work", []).append(path)
+    parts = [f"{action} in {texts.few(named, _MAX_NAMED_FILES)}" for action, named in by_action.items()]
+    if rest := loss.entries[_MAX_NAMED_FILES:]:
+        parts.append(f"changed your work in {texts.count(len(rest), 'more file')}")
+    return ", and ".join(parts)
 
 
 def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
@@ -141,7 +154,8 @@ def _unmergeable(store: Store, common_dir: str, loss: Loss) -> set[str]:
         return blocked
     with suppress(CheckoutError), closing(GitObjects(common_dir)) as objects:
         reversals = Reversals(store, objects)
-        for version in Archive(store, common_dir).lost(lambda one: one.root == loss.root and one.path in tried):
+        archive, loss_id = Archive(store, common_dir), LossId.of(loss.entries)
+        for version in archive.lost(lambda lost: lost.root == loss.root and lost.path in tried, loss=loss_id):
             if reversals.of(version) is None:
                 blocked.add(version.path)
     return blocked
