@@ -17,7 +17,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.work import json_commas, renames, separation
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Chosen, Writer, Writers, sessions_of
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
@@ -197,7 +197,7 @@ class FileWork:
         """Its line owners as `only` shows them. The content is read only if one writer has replaced another's line."""
         runs = self.state.ownership.runs or ()
         if any(run.added_by and run.removed_by for run in runs) and (lines := self._recorded.lines):
-            return Ownership.of(Owned(separation.as_committed(lines, chosen))).runs or ()
+            return Ownership.of(Owned(separation.as_shown(lines, chosen))).runs or ()
         return runs
 
     @cached_property
@@ -221,7 +221,7 @@ class FileWork:
         """HEAD's version with the chosen writers' changes, or the whole file if it is one piece."""
         if not self.others(chosen) or (lines := self.divisible_lines) is None:
             return Blob(self.mode, self.content)
-        return self.part(chosen, line_owners.with_only(separation.as_committed(lines, chosen), chosen))
+        return self.part(chosen, separation.to_commit(lines, chosen).texts)
 
     def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
         """A version that has the lines ``texts``, and a new mode if that is a change of the chosen writers."""

@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.plumbing.pack import Pack
 from synapse_git.changes.plumbing.scratch import scratch_directory
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
@@ -31,6 +31,7 @@ TO_COUNT = ("--raw", "--numstat", "-z")
 Sides = Mapping[str, tuple[Blob, Blob]]
 """The old and the new version of each file, by path."""
 
+_MAX_SEARCHED_ENTRIES = 500
 _STATUSES = {b"A": "added", b"D": "deleted", b"R": "renamed"}
 
 
@@ -46,10 +47,18 @@ class FileStat(NamedTuple):
         return self._asdict() | {"path": repo_paths.to_wire(self.path)}
 
 
-def patch(work: Work, files: Iterable[FileWork], chosen: Chosen, options: Sequence[str] = TO_APPLY) -> bytes:
+def patch(
+    work: Work,
+    files: Iterable[FileWork],
+    chosen: Chosen,
+    options: Sequence[str] = TO_APPLY,
+    *,
+    after: Sequence[str] = (),
+) -> bytes:
     """The chosen writers' changes to ``files``, against HEAD. ``options``: those of `git diff-tree`.
 
-    Nothing is written into the repository. Raises: CheckoutError.
+    ``after``: the writers whose patches come before this one. A file that one of them has created is shown as a
+    change to their version. Nothing is written into the repository. Raises: CheckoutError.
     """
     own = [file for file in files if any(map(chosen, file.owners))]
     if not own:
@@ -57,7 +66,22 @@ def patch(work: Work, files: Iterable[FileWork], chosen: Chosen, options: Sequen
     with _scratch(work.tree) as scratch:
         places = (file.place_for(chosen) for file in own)
         old = {file.path: file.base for file in places if file.base}
-        return scratch.diff([(old, _entries(scratch, own, chosen))], options)
+        new = _entries(scratch, own, chosen)
+        earlier = by(*after)
+        created = [file for file in own if after and _is_created_by(work, file, earlier)]
+        old |= _entries(scratch, created, earlier)
+        new |= _entries(scratch, created, lambda writer: earlier(writer) or chosen(writer))
+        return scratch.diff([(old, new)], options)
+
+
+def _is_created_by(work: Work, file: FileWork, chosen: Chosen) -> bool:
+    """Is it a new text file that one of these writers has begun, and in which they still have lines?"""
+    if not any(map(chosen, file.owners)) or file.original or file.divisible_lines is None:
+        return False
+    for stored in work.store.latest_entries_of(work.worktree, file.path, _MAX_SEARCHED_ENTRIES):
+        if stored.entry.is_from_head and not (stored.entry.moved or stored.entry.restored):
+            return chosen(stored.entry.writer)
+    return False
 
 
 def onto(

@@ -52,13 +52,22 @@ def blocks(lines: Sequence[Line]) -> Iterator[range]:
 
 
 def rewritten(block: Sequence[Line]) -> set[Line]:
-    """The uncommitted lines in whose place another writer has put its own."""
-    adders = NOBODY.union(*{line.added_by for line in block if not line.removed_by})
-    gone = set()
-    for line in reversed(block):
-        if line.added_by and line_order.overlap(line.removed_by, adders):
+    """The uncommitted lines in whose place another writer has put its own.
+
+    A replacement stands below the removed line, or directly above it if the two were joined.
+    """
+    with_adders_above, above = [], NOBODY
+    for line in block:
+        with_adders_above.append((line, above))
+        if not line.removed_by:
+            above = line.added_by
+    gone, below = set(), NOBODY
+    for line, above in reversed(with_adders_above):
+        if not line.removed_by:
+            below |= line.added_by
+        elif line.added_by and line_order.overlap(line.removed_by, above | below):
             gone.add(line)
-            adders |= line.added_by
+            below |= line.added_by
     return gone
 
 
@@ -68,15 +77,31 @@ def rewritten(block: Sequence[Line]) -> set[Line]:
 def to_commit(lines: Sequence[Line], chosen: Chosen) -> Selection:
     """The chosen writers' changes. A line of theirs that another has only deleted stays out."""
     lines = as_committed(lines, chosen)
-    kept = [True] * len(lines)
+    deleted = _only_deleted(lines)
+    kept = []
+    for index, line in enumerate(lines):
+        is_added = not line.added_by or any(map(chosen, line.added_by))
+        kept.append(is_added and index not in deleted and not any(map(chosen, line.removed_by)))
+    return Selection(lines, kept)
+
+
+def as_shown(lines: Sequence[Line], chosen: Chosen) -> list[Line]:
+    """`as_committed`, without the lines that `to_commit` leaves out for every writer."""
+    lines = as_committed(lines, chosen)
+    deleted = _only_deleted(lines)
+    return [line for index, line in enumerate(lines) if index not in deleted]
+
+
+def _only_deleted(lines: Sequence[Line]) -> set[int]:
+    """The indexes of the uncommitted lines that another writer has removed, and put nothing in their place."""
+    deleted = set()
     for block in blocks(lines):
         replaced = rewritten(lines[block.start : block.stop])
         for index in block:
             line = lines[index]
-            is_deleted = line.added_by and line.removed_by and line not in replaced
-            is_added = not line.added_by or any(map(chosen, line.added_by))
-            kept[index] = is_added and not is_deleted and not any(map(chosen, line.removed_by))
-    return Selection(lines, kept)
+            if line.added_by and line.removed_by and line not in replaced:
+                deleted.add(index)
+    return deleted
 
 
 def as_committed(lines: Sequence[Line], chosen: Chosen) -> list[Line]:

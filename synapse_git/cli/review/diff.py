@@ -137,12 +137,12 @@ def _text(
     options = pager.patch_options(work.tree.root, context.env, stat=stat) if names else []
     color = "--color" in options
     sections = []
-    for name in names:
+    for position, name in enumerate(names):
         heading = f"# {work_access.called(context, name)}" + (
             "" if stat else f": {summary(_counts(work, files, name))}"
         )
         heading = f"\x1b[1;33m{heading}\x1b[m" if color else heading
-        section = patches.patch(work, files, by(name), options)
+        section = patches.patch(work, files, by(name), options, after=names[:position])
         sections.append(f"{heading}\n".encode() + section if headings else section)
     return b"\n".join(sections)
 

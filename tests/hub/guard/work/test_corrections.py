@@ -60,7 +60,7 @@ def test_a_correction_is_kept_and_committed_without_the_other_lines(box, agent, 
 
 def test_a_deleted_line_is_not_listed_but_can_be_recovered(box, agent):
     save(box, NOTE + BASE + CORRECTED["deleted"])
-    assert "cut.py (at line 7)" in prompt(agent)
+    assert "has removed lines of yours in cut.py (at line 7)" in prompt(agent)
     assert not box.synapse("recover", "--json").json()["lost"]
     box.done("synapse-git", "recover", "cut.py")
     assert (box.cwd / "cut.py").read_text() == NOTE + BASE + FUNCTION
@@ -137,3 +137,22 @@ def test_a_later_session_commits_a_turn_with_its_corrections(box, agent, how):
     morning.run(f"synapse-git commit -m cut --of {agent.name} --turn 1")
     assert committed(box) == BASE + CORRECTED[how]
     assert "# the user:" in morning.run("synapse-git diff").text
+
+
+def test_a_line_of_a_correction_that_the_agent_has_deleted_is_in_no_diff(box, agent):
+    save(box, NOTE + BASE + FUNCTION.replace("return text[:20]", "words = os.fspath(0)\n    yield from words"))
+    assert "has replaced lines of yours in cut.py (at line 8)" in prompt(agent)
+    agent.edit("cut.py", "    yield from words\n", "")
+    (yours,) = box.synapse("diff", "you", "--json").json()["writers"]
+    assert "yield" not in yours["patch"] and yours["added"] == 2
+
+
+def test_a_correction_in_a_new_file_is_shown_as_a_change_of_it(box, agent):
+    agent.write("new.py", FUNCTION)
+    agent.event("Stop")
+    box.write("new.py", CORRECTED["reworded"])
+    shown = box.synapse("diff", "--", "new.py").out
+    assert shown.count("new file") == 1 and "-    return text[:20]" in shown
+    (box.cwd / "new.py").unlink()
+    box.run("git", "apply", stdin=shown.encode())
+    assert (box.cwd / "new.py").read_text() == CORRECTED["reworded"]
