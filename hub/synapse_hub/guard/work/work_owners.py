@@ -11,11 +11,11 @@ from itertools import zip_longest
 
 from synapse_git.base import repo_paths
 from synapse_git.base.files import written_at
-from synapse_git.history.lines.writers import NOBODY, PERSON, Writers
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet
-from synapse_git.repo import git
+from synapse_git.repo import git, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.work.agent_staging import AgentStaging
 from synapse_hub.guard.work.named_paths import files_in
@@ -47,7 +47,8 @@ class WorkOwners:
         one = self.checkout(here)
         if paths:
             one.sync_files(also=paths)
-        return {path: self._owners(here, one, path) for path in paths}
+        owners = {path: self._owners(here, one, path) for path in paths}
+        return owners | _index_owners(one.recorder, [path for path in paths if not owners[path]])
 
     def synced(self, here: Checkout, since: float) -> WatchedCheckout:
         """The checkout, recorded up to the Unix time ``since`` at least."""
@@ -136,15 +137,28 @@ class WorkOwners:
                     inner.sync()
                     states = store.files(inner.recorder.id, FileSet.NOT_IGNORED).values()
                     owners = owners.union(*(state.ownership.owners for state in states))
-        if not owners:  # only the index differs: it has what the file had last
-            last = store.latest_entries_of(worktree, path, limit=1)
-            owners = last[0].entry.owners if last else NOBODY
-        return owners or frozenset({PERSON})
+        return owners
 
     def _with_submodules(self, here: Checkout, one: WatchedCheckout) -> Iterator[tuple[str, WatchedCheckout]]:
         """``one`` and its submodules, each with the prefix that its paths have in ``one``."""
         for inner in self.histories.of(here).with_submodules(one):
             yield repo_paths.from_bytes(os.fsencode(f"{inner.root}/".removeprefix(f"{one.root}/"))), inner
+
+
+def _index_owners(recorder: Recorder, paths: Sequence[str]) -> dict[str, Writers]:
+    """The owners of files in which only the index differs from HEAD. It has a conflict, or what the file had last."""
+    if not paths:
+        return {}
+    listed = uncommitted.ask(recorder.tree.root, ["ls-files", "--unmerged", "-z"])
+    unmerged = {repo_paths.from_bytes(row.partition(b"\t")[2]) for row in listed.split(b"\0")}
+    owners = dict.fromkeys(paths, frozenset({PERSON}))
+    for path in paths:
+        last = recorder.store.latest_entries_of(recorder.id, path, limit=1)
+        if path in unmerged:
+            owners[path] = frozenset({Writer(how="git")})
+        elif last and last[0].entry.owners:
+            owners[path] = last[0].entry.owners
+    return owners
 
 
 def _has_a_copy(recorder: Recorder, path: str, state: FileState, doomed: Collection[str]) -> bool:

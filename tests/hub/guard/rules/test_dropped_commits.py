@@ -155,3 +155,11 @@ def test_an_alias_named_like_a_command_of_newer_git_is_followed(box, repo):
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(f"{ON_TASK}; git config alias.history 'branch -D'").ok
     assert verdicts(two, "git history fix/task") == ["deny"]
+
+
+def test_aborting_a_rebase_whose_conflict_left_the_file_unchanged_asks_nothing(box, repo):
+    box.done("sh", "-ec", "git branch removal; echo more >>src/a.py; git commit -qam more; git switch -q removal")
+    agent = SimulatedAgent.started(box)
+    agent.run("git rm -q src/a.py && git commit -qm removal")
+    assert "modify/delete" in agent.run("git rebase main", check=False).result.text
+    assert verdicts(agent, "git rebase --abort") == ["allow"]
