@@ -149,6 +149,12 @@ class Inquiry:
         only_an_edit = len(self._suspects) == 1 and self._suspects[0].step.kind is Kind.EDIT
         return not only_an_edit and any(suspect.has_text for suspect in self._suspects)
 
+    @property
+    def may_be_a_reset(self) -> bool:
+        """Is the file as HEAD has it, which a step of Git may have caused as well as another step?"""
+        purposes = {suspect.step.purpose for suspect in self._suspects}
+        return self._changed.clean and Purpose.CHECKS_OUT in purposes and len(purposes) > 1
+
     def whole(self) -> Finding:
         return evidence.without_text(self._suspects)
 

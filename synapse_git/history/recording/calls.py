@@ -106,7 +106,8 @@ class Calls:
         restores = pending_recoveries.is_announced(self._store, full, reading)
 
         def concluded(finding: Finding) -> Cause:
-            self._writes.note(changed, finding)
+            if not inquiry.may_be_a_reset:  # a later step that names the file has yet to write it
+                self._writes.note(changed, finding)
             return inquiry.cause(finding)
 
         def divide(old: Sequence[bytes], new: Sequence[bytes]) -> list[Share]:

@@ -103,10 +103,15 @@ def test_an_agents_own_stash_gives_no_doubt(box, repo):
     assert clone.shown(clone.agent.name) == ["+AGENT2"]
 
 
-def test_your_removal_is_in_the_stash_after_one_call_has_stashed_and_formatted(box, repo):
+@pytest.mark.parametrize("is_seen_between", [False, True])
+def test_your_removal_is_in_the_stash_after_one_call_has_stashed_and_formatted(box, repo, is_seen_between):
     clone = Clone(box)
     clone.sh("git show HEAD:long | grep -v FEATURE >long")
-    clone.turn("git stash -q && perl -pi -e 's/^FEATURE/FEATURE /' long")
+    rewrite = "perl -pi -e 's/^FEATURE/FEATURE /' long"
+    call = clone.agent.begin("Bash", {"command": f"git stash -q && {rewrite}"})
+    between = "synapse-git diff" if is_seen_between else "true"
+    clone.agent.shell(f"git stash -q; {between}; {rewrite}")
+    clone.agent.end(call)
     assert (clone.in_turn(), clone.shown("you")) == (["+FEATURE", "-FEATURE"], ["+NOTES"])
     box.done("synapse-git", "undo", "--last")
     assert box.done("git", "diff") == ""
