@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Mapping, Sequence
 from contextlib import closing
 from functools import lru_cache
 from typing import NamedTuple
@@ -25,8 +24,7 @@ class BaseList(NamedTuple):
 
 
 def in_checkout(root: str) -> BaseList:
-    errors: list[str] = []
-    return _base_list(guard_settings.read_file(root, errors, []), errors)
+    return _base_list(guard_settings.read_file(root))
 
 
 def on_branch(common_dir: str, branch: Ref) -> BaseList:
@@ -38,15 +36,14 @@ def on_branch(common_dir: str, branch: Ref) -> BaseList:
         return BaseList(problem=f"{name} cannot be read. See, or fetch it: git show {texts.shell(name)}")
     if not content:
         return BaseList()
-    errors: list[str] = []
-    return _base_list(guard_settings.read_content(content, name, errors), errors)
+    return _base_list(guard_settings.read_content(content, name))
 
 
-def _base_list(values: Mapping[settings.Setting, str], errors: Sequence[str]) -> BaseList:
+def _base_list(file: guard_settings.TrackedFile) -> BaseList:
     """In a file without a valid list, any error may be the mistyped list."""
-    if settings.LAND_BASES in values:
-        return BaseList(values[settings.LAND_BASES])
-    return BaseList(problem="".join(errors[:1]))
+    if settings.LAND_BASES in file.values:
+        return BaseList(file.values[settings.LAND_BASES])
+    return BaseList(problem="".join(file.errors[:1]))
 
 
 @lru_cache(_CACHED_COMMITS)

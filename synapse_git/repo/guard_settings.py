@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import files, texts
@@ -15,6 +15,23 @@ from synapse_git.repo.settings import POLICIES, Kind, Setting
 
 FILE = ".synapse.toml"
 MAX_FILE_BYTES = 65_536
+
+_KEYS = POLICIES | {settings.SHARE: "guard.share", settings.LAND_BASES: "land.bases"}
+_TABLES = ("guard", "watch", "land")
+# The similarity that two swapped letters leave in a word of four.
+_NEAR_MISS = 0.75
+
+
+class TrackedFile(NamedTuple):
+    """``values``: the valid ones. ``errors`` refuse commits, and ``remarks`` do not; each has its fix.
+
+    ``unknown_keys``: the warning about keys that a newer release may know, '' if there are none.
+    """
+
+    values: dict[Setting, str]
+    errors: list[str]
+    remarks: list[str]
+    unknown_keys: str = ""
 
 
 class Policy:
@@ -32,10 +49,13 @@ class Policy:
     ``show_task``: is the start of an agent's first prompt kept, to be shown as its task?
     ``share_at_most``: the patterns to which the tracked file limits sharing, None if it does not; see `sharing`.
     ``looser``: settings in the tracked file that would have weakened the guard, and therefore do not count.
+    ``warnings``: what to say at a commit or a landing if the file has keys that this release cannot apply.
     """
 
-    def __init__(self, values: Mapping[str, str], tracked: Mapping[Setting, str]) -> None:
-        """``values``: of Git's configuration; ``tracked``: of the file."""
+    def __init__(self, values: Mapping[str, str], file: TrackedFile) -> None:
+        """``values``: of Git's configuration."""
+        tracked = file.values
+        self.warnings = [f"warning: {file.unknown_keys}"] if file.unknown_keys else []
         self.share_at_most = tuple(tracked[settings.SHARE].splitlines()) if settings.SHARE in tracked else None
         self.looser: list[Setting] = []
         words, stricter = {}, {}
@@ -108,11 +128,15 @@ def read(here: Checkout) -> Settings:
             invalid.append(text)
         else:
             unknown.append(text)
-    tracked = read_file(here.outer.root, errors, unknown)
+    tracked = read_file(here.outer.root)
+    errors += tracked.errors
+    unknown += tracked.remarks
+    if tracked.unknown_keys:
+        unknown.append(tracked.unknown_keys)
     if here.outer is not here:  # a submodule lands by its own rules
-        tracked.pop(settings.LAND_AGENTS, None)
-        if land_agents := read_file(here.root, [], []).get(settings.LAND_AGENTS):
-            tracked[settings.LAND_AGENTS] = land_agents
+        tracked.values.pop(settings.LAND_AGENTS, None)
+        if land_agents := read_file(here.root).values.get(settings.LAND_AGENTS):
+            tracked.values[settings.LAND_AGENTS] = land_agents
     return Settings(Policy(here.settings, tracked), errors, invalid, unknown)
 
 
@@ -151,72 +175,120 @@ def _likely_value(setting: Setting, invalid: str) -> str:
     return setting.default or setting.words[-1]
 
 
-def _word(setting: Setting, given: object) -> str | None:
-    """The standard spelling of a value in the tracked file, where an empty text or any number is no boolean."""
-    text = str(given).strip().lower()
-    if setting.kind is Kind.BOOLEAN and text not in settings.BOOLEAN_WORDS:
-        return None
-    return setting.parse(text)
-
-
-def read_file(root: str, errors: list[str], unknown: list[str]) -> dict[Setting, str]:
-    """The valid values in the tracked file. What is wrong with it is added to ``errors`` or ``unknown``."""
+def read_file(root: str) -> TrackedFile:
     path = f"{root}/{FILE}"
     try:
-        document = _load(path)
+        return _interpret(_load(path), path)
     except (OSError, ValueError, RecursionError) as error:
-        errors.append(f"{path} cannot be read: {error}. Fix the file")
-        return {}
-    return _values(document, path, errors, unknown)
+        return _unreadable(path, error)
 
 
-def read_content(raw: bytes, path: str, errors: list[str]) -> dict[Setting, str]:
+def read_content(raw: bytes, path: str) -> TrackedFile:
     """`read_file`, for a committed version. ``path``: what errors call it."""
     try:
-        document = _parse(raw)
+        return _interpret(_parse(raw), path)
     except (ValueError, RecursionError) as error:
-        errors.append(f"{path} cannot be read: {error}. Fix the file")
-        return {}
-    return _values(document, path, errors, [])
+        return _unreadable(path, error)
 
 
-def _values(document: Mapping[str, object], path: str, errors: list[str], unknown: list[str]) -> dict[Setting, str]:
-    known = {name.replace("_", ""): setting for setting, name in POLICIES.items()}
-    found = {}
+def _unreadable(path: str, error: Exception) -> TrackedFile:
+    return TrackedFile({}, [f"{path} cannot be read: {error}. Fix the file"], [])
+
+
+def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
+    known = {_folded(key): setting for setting, key in _KEYS.items()}
+    values, mistakes, remarks, unknown = {}, [], [], []
     for table, entries in document.items():
         if table.lower() == "prepare":
-            unknown.append(
+            remarks.append(
                 f"{path}: [prepare] is ignored, since no command is taken from a tracked file. "
                 "Remove it, and set: git config synapse.prepare.run COMMAND"
             )
-            continue
-        if table.lower() not in ("guard", "watch", "land") or not isinstance(entries, dict):
-            errors.append(
-                f"{path}: {texts.said(table)} is not a known table. Use [guard], [watch], [land]. Fix the file"
-            )
-            continue
-        for name, value in entries.items():
-            where = f"{path}: {table}.{texts.said(name)}"
-            key = known.get(f"{table}.{name}".lower().replace("_", "").replace("-", ""))
-            if f"{table}.{name}".lower() == "guard.share":
-                patterns = value if isinstance(value, list) else [str(value) if isinstance(value, bool) else value]
-                if all(isinstance(pattern, str) for pattern in patterns):
-                    found[settings.SHARE] = "\n".join(patterns)
+        elif table.lower() in _TABLES and isinstance(entries, dict):
+            for name, given in entries.items():
+                key = f"{table}.{name}"
+                setting = known.get(_folded(key))
+                if setting and (value := _value(setting, given)) is not None:
+                    values[setting] = value
+                elif setting:
+                    mistakes.append(_invalid_value(setting, key, given))
+                elif meant := _meant_key(table, name, given):
+                    mistakes.append(f"{texts.said(key)} is not a known policy. Use {meant}")
                 else:
-                    errors.append(f"{where} is neither false nor a list of patterns. Fix the file")
-            elif f"{table}.{name}".lower() == "land.bases":
-                patterns = value if isinstance(value, list) else [value]
-                if all(isinstance(pattern, str) for pattern in patterns):
-                    found[settings.LAND_BASES] = "\n".join(patterns)
-                else:
-                    errors.append(f"{where} is not a list of patterns. Fix the file")
-            elif key is None:
-                errors.append(f"{where} is not a known policy. Use {', '.join(POLICIES.values())}. Fix the file")
-            elif word := _word(key, value):
-                found[key] = word
-            else:
-                errors.append(f"{where} = {texts.said(value)} is not one of {', '.join(key.words)}. Fix the file")
-    return found
+                    unknown.append(key)
+        elif _is_wrong_table(table, entries):
+            mistakes.append(f"{texts.said(table)} is not a known table. Use [guard], [watch], [land]")
+        else:
+            unknown.append(table)
+    errors = [f"{path}: {mistake}. Fix the file" for mistake in mistakes]
+    return TrackedFile(values, errors, remarks, _upgrade_warning(path, unknown))
+
+
+def _value(setting: Setting, given: object) -> str | None:
+    """The standard spelling of a value in the tracked file, None if it is invalid."""
+    if setting is settings.SHARE and isinstance(given, bool):
+        return str(given)
+    if setting.kind is Kind.PATTERNS:
+        patterns = given if isinstance(given, list) else [given]
+        if all(isinstance(pattern, str) for pattern in patterns):
+            return "\n".join(patterns)
+        return None
+    text = str(given).strip().lower()
+    if setting.kind is Kind.BOOLEAN and text not in settings.BOOLEAN_WORDS:
+        return None  # Git would take an empty text, or any number
+    return setting.parse(text)
+
+
+def _invalid_value(setting: Setting, key: str, given: object) -> str:
+    if setting is settings.SHARE:
+        return f"{key} is neither false nor a list of patterns"
+    if setting.kind is Kind.PATTERNS:
+        return f"{key} is not a list of patterns"
+    return f"{key} = {texts.said(given)} is not one of {', '.join(setting.words)}"
+
+
+def _meant_key(table: str, name: str, given: object) -> str:
+    """The known key that an entry misspells, or has in the wrong table; '' for none."""
+    candidates = {}
+    for setting, key in _KEYS.items():
+        known_table, _, known_name = key.partition(".")
+        if known_table == table.lower():
+            candidates[_folded(known_name)] = key
+        elif _folded(name) in (_folded(known_name), _folded(key)) and _value(setting, given) is not None:
+            return key
+    return candidates.get(_closest(name, candidates), "")
+
+
+def _is_wrong_table(name: str, entries: object) -> bool:
+    """Is an entry at the top of the file a misspelled table, or a wrong place for known keys?"""
+    if _closest(name, _TABLES):
+        return True
+    if not isinstance(entries, dict):
+        return bool(_meant_key("", name, entries))
+    if name.lower() == "synapse":  # as in Git's configuration
+        return any(key.lower() in _TABLES for key in entries)
+    return any(_meant_key(name, key, given) for key, given in entries.items())
+
+
+def _closest(name: str, known: Iterable[str]) -> str:
+    import difflib
+
+    return "".join(difflib.get_close_matches(_folded(name), known, n=1, cutoff=_NEAR_MISS))
+
+
+def _folded(key: str) -> str:
+    return key.lower().replace("_", "").replace("-", "")
+
+
+def _upgrade_warning(path: str, unknown: Sequence[str]) -> str:
+    if not unknown:
+        return ""
+    names = texts.few([texts.said(key) for key in unknown])
+    warning = f"{path}: this release ignores {names}, which a newer one may know. Upgrade synapse-git"
+    for key in unknown:
+        if setting := settings.ALL.get(f"synapse.{_folded(key)}"):
+            return f"{warning}, or set {setting.key} in Git's configuration instead"
+    return warning
 
 
 def _load(path: str) -> dict[str, object]:

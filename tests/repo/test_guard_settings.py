@@ -136,6 +136,11 @@ def test_what_is_no_policy_in_git_is_named(tmp_path: Path, settings: dict[str, s
         ('[guard]\nhub_dwn = "warn"\n', "guard.hub_dwn is not a known policy"),
         ("# x\n[gaurd]\n", "gaurd is not a known table"),
         ('unclaimed = "refuse"\n', "unclaimed is not a known table"),
+        ('[land]\nbase = ["lts"]\n', "Use land.bases"),
+        ('[land]\nunclaimed = "refuse"\n', "Use guard.unclaimed"),
+        ('[landing]\nbases = ["lts"]\n', "landing is not a known table"),
+        ('[synapse.guard]\nunclaimed = "refuse"\n', "synapse is not a known table"),
+        ("guard = 1\n", "guard is not a known table"),
         ("[guard\n", "cannot be read"),
         ("[guard]\nunclaimed =\n", "cannot be read"),
         (b"[guard]\nunclaimed = '\xff'\n", "cannot be read"),
@@ -148,3 +153,21 @@ def test_what_is_no_policy_in_the_file_is_named(tmp_path: Path, text: str | byte
         _of(tmp_path, text)
     assert said in str(caught.value)
     assert str(tmp_path / guard_settings.FILE) in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ('[land]\nreviewers = ["ana"]', "land.reviewers"),
+        ("[land]\nrebase = true", "land.rebase"),
+        ("[land.queue]\nsize = 3", "land.queue"),
+        ('[land]\ntest = "make"', "set synapse.land.test"),
+        ('[review]\nagents = ["ana"]', "review"),
+        ("[[rules]]\npath = 1", "rules"),
+        ("version = 2", "version"),
+    ],
+)
+def test_a_newer_key_warns_and_the_known_ones_still_apply(tmp_path, text, said):
+    policy = _of(tmp_path, f'{text}\n[guard]\nunclaimed = "refuse"\n')
+    (warning,) = policy.warnings
+    assert policy.unclaimed == "refuse" and said in warning and "Upgrade synapse-git" in warning

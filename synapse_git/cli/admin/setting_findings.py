@@ -46,16 +46,17 @@ def _mistakes(config: Config, root: str) -> Iterator[Finding]:
 
 
 def _tracked_file(here: Checkout) -> Iterator[Finding]:
-    errors: list[str] = []
-    ignored: list[str] = []
-    tracked = guard_settings.read_file(here.root, errors, ignored)
-    for text in errors:
+    tracked = guard_settings.read_file(here.root)
+    for text in tracked.errors:
         yield Finding(False, text)
-    for text in ignored:
+    if tracked.unknown_keys:
+        yield Finding(False, tracked.unknown_keys)
+    for text in tracked.remarks:
         yield Finding(None, text)
     for setting in guard_settings.Policy(here.settings, tracked).looser:
         what = f"{settings.POLICIES[setting]} in {guard_settings.FILE} would weaken the checks, so it is ignored"
-        yield Finding(None, what, f"remove it, or set it for yourself: git config {setting.key} {tracked[setting]}")
+        command = f"git config {setting.key} {tracked.values[setting]}"
+        yield Finding(None, what, f"remove it, or set it for yourself: {command}")
 
 
 def _other_files_in_hub(context: Context, here: Checkout, config: Config) -> Iterator[Finding]:

@@ -72,7 +72,8 @@ def land(
     if everything and names:
         raise UsageError("--all cannot be used with branch names")
     here = context.checkout
-    guard_settings.of(here)  # refuses invalid settings
+    for warning in guard_settings.of(here).warnings:  # it refuses invalid settings
+        output.message(warning)
     by_pr = _defaults_to_pr(here) if pr is None else pr
     known = branches.read(here)
     if not by_pr and (draft or title is not None or body_file is not None):

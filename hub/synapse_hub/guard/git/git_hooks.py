@@ -92,11 +92,9 @@ class GitHooks:
         self._check_index(call, here)
         self._earlier_work.check(call, author, here)
         revert, warnings = self._check_resets(call, author, here)
-        if (
-            guard_settings.of(here).unclaimed == "allow"
-            and author.person
-            and not self._guard.claims.anybody_else(author, here)
-        ):
+        policy = guard_settings.of(here)
+        warnings += policy.warnings
+        if policy.unclaimed == "allow" and author.person and not self._guard.claims.anybody_else(author, here):
             self._after_commit.expect(here, author)
             return warnings
         if self._checks.has_tool_hooks(author):

@@ -157,11 +157,12 @@ def test_check_where_nobody_ever_claimed(box: Box) -> None:
 
 
 def test_doctor_shows_what_does_not_count(box: Box, repo: Path) -> None:
-    """A tracked file that would weaken the checks, and one that cannot be read."""
+    """A tracked file that would weaken the checks, and one with an unknown key."""
     _set(box, "prePush", "refuse")
     box.write(".synapse.toml", '[guard]\nunclaimed = "refuse"\npre_push = "off"\nrelease_on = "manual"\n')
     told = allowed(box.synapse("doctor")).out
     assert "guard.pre_push in .synapse.toml would weaken" in told
     box.write(".synapse.toml", "[guard]\nnonsense = 1\n")
     broken = box.synapse("doctor")
-    assert broken.code == 1 and "guard.nonsense is not a known policy" in broken.out, broken.text
+    assert broken.code == 1 and "ignores guard.nonsense" in broken.out, broken.text
+    assert allowed(box.git("commit", "--allow-empty", "-m", "goes in")).err.count("Upgrade synapse-git") == 1
