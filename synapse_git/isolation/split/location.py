@@ -27,13 +27,18 @@ def choose(here: Checkout, branch: str, wanted: str) -> str:
     """
     if wanted:
         _check_wanted(here, wanted)
-    path = wanted or _free_path(f"{os.path.realpath(here.root)}-{_directory_name(branch)}")
+    path = wanted or beside(here.root, branch)
     existing = nearest_existing(path)
     if not os.path.isdir(existing):
         raise UsageError(f"{repo_paths.show(existing)} is not a directory. Choose another place with --at")
     if not os.access(existing, os.W_OK | os.X_OK):
         raise NotWritable(f"the worktree cannot be made, because you may not write to {repo_paths.show(existing)}")
     return path
+
+
+def beside(root: str, branch: str) -> str:
+    """A free path next to the checkout at ``root``. Raises: OSError."""
+    return _free_path(f"{os.path.realpath(root)}-{_directory_name(branch)}")
 
 
 def inside(here: Checkout, branch: str) -> str:

@@ -179,7 +179,7 @@ def cleaned(scene: Scene, here: Checkout, directory: str, effect: Cleans) -> Ite
         return
     asked = ["-c", "core.quotePath=false", "clean", "--dry-run", *known]
     said = re.findall(r"(?m)^Would remove (.*)$", git.output(directory, *asked, ok=(0, 128)))
-    full = [os.path.normpath(os.path.join(os.path.realpath(directory), _unquoted(path))) for path in said]
+    full = [os.path.normpath(os.path.join(os.path.realpath(directory), pathspecs.unquoted(path))) for path in said]
     paths = [os.path.relpath(path, os.path.realpath(here.root)) for path in full]
     staged = set(_staged_on_the_line(scene, here))
     states = {path: one for path, one in scene.work.states(here, paths, beneath=True).items() if path not in staged}
@@ -258,10 +258,3 @@ def _checkouts_in(scene: Scene, folders: Collection[str]) -> Iterator[Checkout]:
         goes = any(repo_paths.covers(folder, root) for folder in folders) and os.path.lexists(f"{root}/.git")
         if goes and (here := scene.checkout(root)):
             yield here
-
-
-def _unquoted(path: str) -> str:
-    """Git prints a name with a quote, a backslash or a control character as a string of C."""
-    if not path.startswith('"'):
-        return path
-    return os.fsdecode(os.fsencode(path[1:-1]).decode("unicode_escape").encode("latin-1"))

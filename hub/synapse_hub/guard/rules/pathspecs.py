@@ -55,3 +55,10 @@ def _within(root: str, path: str) -> str:
 
 def _is_plain(pathspec: str) -> bool:
     return pathspec.startswith(_LITERAL) or not (pathspec.startswith(":") or set(pathspec) & set("*?[\\"))
+
+
+def unquoted(path: str) -> str:
+    """Git prints a name with a quote, a backslash or a control character as a string of C."""
+    if not path.startswith('"'):
+        return path
+    return os.fsdecode(os.fsencode(path[1:-1]).decode("unicode_escape").encode("latin-1"))

@@ -14,12 +14,16 @@ from synapse_git.base import layout
 from synapse_git.isolation.prepare import staging
 from synapse_git.landing.tidy import tidying
 from synapse_git.repo import checkout, git, git_config
+from synapse_hub.guard.rules import pull_request_ends
+from synapse_hub.guard.rules.sparse_checkouts import SparseCheckouts
 from synapse_hub.guard.rules.table import step_of
+from synapse_hub.guard.shell import new_worktrees
 from synapse_hub.guard.shell.command import Command, joined
 from synapse_hub.guard.shell.effects import (
     UNKNOWN_REVISION,
     Configures,
     Effect,
+    EndsPullRequest,
     IfConfigured,
     IfPath,
     IfTurnedOff,
@@ -28,11 +32,13 @@ from synapse_hub.guard.shell.effects import (
     Removes,
     RemovesWorktree,
     RunsAlias,
+    Sparsifies,
     Step,
     Tidies,
     Unknown,
     Writes,
 )
+from synapse_hub.guard.shell.git_words import invocation
 from synapse_hub.guard.shell.limits import Limit
 from synapse_hub.guard.shell.parser import read
 
@@ -59,10 +65,22 @@ def _expanded(commands: Iterable[Command], depth: int, uses: Iterator[int]) -> I
 def settled(steps: Iterable[Step]) -> Iterator[Step]:
     """The steps of a command line, with definite effects only. Raises: CheckoutError."""
     configured: dict[str, str | None] = {}
+    earlier: list[Step] = []
+    sparse = SparseCheckouts()
     for step in steps:
         given = [effect for effect in step.effects if isinstance(effect, Configures)]
         overrides = configured | {one.key: one.value for one in given}
-        yield replace(step, effects=tuple(_settled(step.effects, step.directory, overrides)))
+        effects: list[Effect] = []
+        for effect in _settled(step.effects, step.directory, overrides):
+            if isinstance(effect, EndsPullRequest):
+                effects += pull_request_ends.settle(step, effect, earlier)
+            elif isinstance(effect, Sparsifies):
+                may_be_tidier = any(before.effects for before in earlier)
+                effects += sparse.apply(step.directory, effect, may_be_tidier=may_be_tidier)
+            else:
+                effects.append(effect)
+        earlier.append(replace(step, effects=tuple(effects)))
+        yield earlier[-1]
         configured |= {one.key: one.value for one in given if one.scope != "command"}
 
 
@@ -83,6 +101,10 @@ def _meaning(command: Command, directory: str, alias: RunsAlias) -> list[Command
     text = inline[-1] if inline else setting(directory, key)
     if not text:
         return []
+    if command.made_from and not invocation(command).directory:
+        if text.startswith("!"):
+            return []  # a script in a worktree that does not exist yet
+        directory = command.directory
     if text.startswith("!"):
         typed = " ".join('"$1"' if word is None else shlex.quote(word) for word in alias.arguments)
         script = read(f"{text[1:]} {typed}", checkout.root_around(directory), asks_git=True)
@@ -142,9 +164,7 @@ def _prepared(directory: str, name: str) -> Effect:
     path = joined(directory, name)
     root = checkout.root_around(path) if os.path.isabs(path) and os.path.isdir(path) else ""
     if not root and directory and (own := checkout.root_around(directory)):
-        git_dirs = checkout.every(checkout.shared(checkout.at(own)))[1:]
-        with suppress(OSError):
-            root = next((checkout.linked(git_dir) for git_dir in git_dirs if checkout.branch(git_dir) == name), "")
+        root = new_worktrees.of_branch(own, name)
     return Writes(f"{root}/{staging.NAME}", in_place=True) if root else Unknown()
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import assert_never
 
 from synapse_hub.guard.rules.own_commands import own_step
+from synapse_hub.guard.shell import new_worktrees
 from synapse_hub.guard.shell.command import Command
 from synapse_hub.guard.shell.effects import (
     Administers,
@@ -16,6 +17,7 @@ from synapse_hub.guard.shell.effects import (
     Configures,
     Discards,
     Effect,
+    EndsPullRequest,
     ForcePushes,
     GivesUp,
     IfConfigured,
@@ -37,6 +39,7 @@ from synapse_hub.guard.shell.effects import (
     Rewrites,
     RunsAlias,
     Signals,
+    Sparsifies,
     Stages,
     Step,
     TakesStash,
@@ -45,6 +48,7 @@ from synapse_hub.guard.shell.effects import (
     Unstages,
     Writes,
 )
+from synapse_hub.guard.shell.forge_commands import forge_step
 from synapse_hub.guard.shell.git_command import git_step
 from synapse_hub.guard.shell.git_words import invocation
 from synapse_hub.guard.shell.programs import SIGNALLERS, writes_besides
@@ -60,13 +64,14 @@ def step_of(command: Command) -> Step:
         step = own_step(called.arguments, called.directory)
     elif command.program == "git":
         step = git_step(command)
-    elif command.program == "gh" and command.words[1:3] == ["pr", "checkout"]:
-        is_forced = any(word is None or word.startswith(("-f", "--force")) for word in command.words)
-        step = Step("gh pr checkout", command.directory, (MovesHead("switch", checks_files=not is_forced),))
+    elif of_forge := forge_step(command):
+        step = of_forge
     else:
         unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
         signals = (Signals(command.program, tuple(command.words[1:])),) if command.program in SIGNALLERS else ()
         step = Step(command.program or "this redirection", command.directory, (*signals, *unknown))
+    if command.made_from and not command.existing(step.directory):
+        step = new_worktrees.seen_from_original(step, command)
     return Step(step.name, step.directory, (*files, *step.effects), command.order)
 
 
@@ -87,13 +92,13 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [place for one in (*then, *otherwise) for place in _endangered(one, directory)]
         case Discards() | Cleans() | GivesUp() | TakesStash() | MovesBranch() | ForcePushes() | RemovesWorktree():
             return [directory]
-        case Rewrites(drops=drops):
-            return [directory] if drops else []
+        case EndsPullRequest() | Sparsifies() | Rewrites(drops=True):
+            return [directory]
         case Unknown(may_discard=True):
             return [""]
         case Writes() | Unknown() | Stages() | Unstages() | Commits() | Requires() | Keeps() | Configures():
             return []
-        case MovesHead() | Rewinds() | Replays() | Merges():
+        case MovesHead() | Rewinds() | Rewrites() | Replays() | Merges():
             return []
         case Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
             return []

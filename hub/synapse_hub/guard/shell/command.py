@@ -59,6 +59,7 @@ class Command(NamedTuple):
     ``input``: what is typed for its standard input: here-documents, the file after ``<``, and the words of earlier
     stages of its pipeline. For a redirection, the same of the command whose output it takes, and its words.
     ``order``: its place in the line, and which commands have succeeded if it runs.
+    ``made_from``: if it runs in a worktree that ``synapse-git new`` is about to make, the checkout where that runs.
     """
 
     words: list[Word]
@@ -69,6 +70,7 @@ class Command(NamedTuple):
     new_checkouts: tuple[str, ...] = ()
     input: tuple[str, ...] = ()
     order: Order = Order()
+    made_from: str = ""
 
     @property
     def program(self) -> str:

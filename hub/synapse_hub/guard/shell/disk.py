@@ -28,6 +28,7 @@ class Disk:
 
     ``uncertain``: an earlier command may have made files that are not known. ``made_from``: for a file that the line
     writes, the files that its content is derived from. ``new_checkouts``: the tops of checkouts that the line makes.
+    ``originals``: for those of ``synapse-git new``, the checkouts that they are made from.
     """
 
     def __init__(self, budget: Budget) -> None:
@@ -36,6 +37,7 @@ class Disk:
         self.made_from: dict[str, frozenset[str]] = {}
         self._backups: dict[str, str] = {}
         self.new_checkouts: tuple[str, ...] = ()
+        self.originals: dict[str, str] = {}
         self._directories = set[str]()
         self._names = defaultdict[str, set[str]](set)
         self._removed = set[str]()

@@ -349,6 +349,25 @@ class RemovesWorktree:
 
 
 @dataclass(frozen=True)
+class EndsPullRequest:
+    """The local branch of a pull request is deleted.
+
+    ``branch``: '' for the current one, and `UNKNOWN_REVISION` if only the forge or the shell knows it.
+    """
+
+    branch: str
+
+
+@dataclass(frozen=True)
+class Sparsifies:
+    """``git sparse-checkout VERB``. ``directories``: its known operands. ``cone``: None keeps the present mode."""
+
+    verb: str
+    directories: tuple[str, ...] = ()
+    cone: bool | None = None
+
+
+@dataclass(frozen=True)
 class Prepares:
     """``synapse-git prepare``. ``name``: a worktree's path or branch."""
 
@@ -383,7 +402,9 @@ InCheckout: TypeAlias = (
     | PrunesWorktrees
 )
 """These are judged in the checkout in which their command runs."""
-Unsettled: TypeAlias = IfPath | IfConfigured | IfTurnedOff | RemovesWorktree | Tidies | Prepares | RunsAlias
+Unsettled: TypeAlias = (
+    IfPath | IfConfigured | IfTurnedOff | RemovesWorktree | EndsPullRequest | Sparsifies | Tidies | Prepares | RunsAlias
+)
 """`rules.resolve` replaces these with others."""
 Effect: TypeAlias = (
     InCheckout | Unsettled | Writes | Removes | Commits | Requires | Keeps | Signals | Administers | Lands | Unknown
@@ -401,4 +422,4 @@ class Step:
 
     @property
     def is_git(self) -> bool:
-        return self.name.startswith(("git ", "gh "))
+        return self.name.startswith(("git ", "gh ", "glab "))

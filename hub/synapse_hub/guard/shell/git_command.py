@@ -34,6 +34,7 @@ from synapse_hub.guard.shell.effects import (
     Rewinds,
     Rewrites,
     RunsAlias,
+    Sparsifies,
     Stages,
     Step,
     TakesStash,
@@ -169,6 +170,22 @@ def _clean(words: GitWords) -> Effects:
     cleans = Cleans((*options, *excluded, "--", *words.pathspecs()))
     may_be_forced = words.has("f", "force", "i", "interactive") or None in words.operands[: words.before_separator]
     yield cleans if may_be_forced else IfTurnedOff("clean.requireforce", cleans)
+
+
+def _sparse_checkout(words: GitWords) -> Effects:
+    verb = words.subcommand
+    if verb in ("list", "check-rules") or words.has("n", "dry-run"):
+        return
+    cone = None
+    for option, _ in words.given:
+        if option in ("cone", "no-cone"):
+            cone = option == "cone"
+    effect = Sparsifies(verb, tuple(filter(None, words.operands[1:])), cone)
+    if verb == "clean" and not words.has("f", "force"):
+        yield IfTurnedOff("clean.requireforce", effect)
+    elif verb in ("init", "set", "add", "reapply", "clean", "disable"):
+        yield effect
+    yield Unknown()
 
 
 def _remove(words: GitWords) -> Effects:
@@ -575,6 +592,7 @@ _VERBS: dict[str, Callable[[GitWords], Effects]] = {
     "restore": _restore,
     "revert": _merge,
     "rm": _remove,
+    "sparse-checkout": _sparse_checkout,
     "stage": _add,
     "stash": _stash,
     "submodule": _submodule,

@@ -47,6 +47,7 @@ _OPTIONS = {
     "restore": "s= source= staged worktree ours theirs merge recurse-submodules conflict= pathspec-from-file=",
     "revert": _PICK,
     "rm": "cached dry-run force pathspec-from-file=",
+    "sparse-checkout": "cone no-cone force dry-run",
     "stage": _ADD,
     "stash": "m= message= all include-untracked staged index pathspec-from-file=",
     "status": "u?",
@@ -58,7 +59,7 @@ _OPTIONS = {
     "worktree": "b= B= reason= force dry-run expire=",
 }
 _REF_SELECTORS = ("not", "all", "branches", "tags", "remotes", "glob", "exclude")
-_WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config", "history", "refs")
+_WITH_SUBCOMMANDS = ("stash", "submodule", "worktree", "bisect", "config", "history", "refs", "sparse-checkout")
 
 
 class Invocation(NamedTuple):

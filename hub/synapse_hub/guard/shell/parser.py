@@ -22,6 +22,7 @@ from synapse_hub.guard.shell import (
     file_changes,
     find,
     listings,
+    new_worktrees,
     private_copies,
     process_listings,
     syntax,
@@ -498,11 +499,13 @@ class _Shell:
         for move in moves:
             if move is wrappers.Move.INTO_PRIVATE_COPY:
                 directory = private_copies.enter(directory, self._disk)
+            elif isinstance(move, new_worktrees.IntoWorktree):
+                directory = new_worktrees.enter(directory, move, self._disk)
             else:
                 directory = self._disk.path(directory, move)
         if not words:
             return _SILENT
-        if words[0] in ("cd", "pushd", "popd") and wrappers.Move.INTO_PRIVATE_COPY not in moves:
+        if words[0] in ("cd", "pushd", "popd") and not moves:
             succeeds = self._scope.change_directory(words, self._disk)
             self._add(words, self._scope.directory, env)
             return _Outcome(succeeds, str if words[0] == "cd" else _unknown)
@@ -572,6 +575,8 @@ class _Shell:
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
         order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
         command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
+        if self._disk.originals:
+            command = command._replace(made_from=new_worktrees.made_from(directory, self._disk))
         self._line.commands.append(command)
         self._line.count_stage()
         if made := made_checkout(command):

@@ -12,6 +12,7 @@ from typing import Literal
 
 from synapse_hub.guard.shell import file_changes, private_copies
 from synapse_hub.guard.shell.command import Command, Word, joined
+from synapse_hub.guard.shell.forge_commands import forge_step
 from synapse_hub.guard.shell.options import arguments
 from synapse_hub.guard.shell.wrappers import SHELLS, script_of
 
@@ -43,7 +44,8 @@ _READING_VERBS = {
         "diff-files diff-index diff-tree fetch for-each-ref fsck gc grep hash-object help log ls-files ls-remote "
         "ls-tree merge-base merge-tree name-rev notes range-diff reflog remote rev-list rev-parse shortlog show "
         "show-branch show-ref status symbolic-ref tag var verify-commit version whatchanged write-tree "
-        "bisect+log lfs+ls-files lfs+status stash+list stash+show submodule+status worktree+list worktree+prune"
+        "bisect+log lfs+ls-files lfs+status stash+list stash+show submodule+status worktree+list worktree+prune "
+        "sparse-checkout+list sparse-checkout+check-rules"
     ),
     **dict.fromkeys(
         ("docker", "podman"),
@@ -161,6 +163,8 @@ def _writes_only_changes(command: Command) -> bool:
         verbs = [*map(str, arguments(words, GIT_VALUED, leading=True).operands[:2])]
         listed = not _READING_VERBS[program].isdisjoint((*verbs[:1], " ".join(verbs)))
         return listed and not (program == "git" and any(word and word.startswith("--output") for word in words))
+    if forge_step(command):
+        return False
     if program in _WRITING_VERBS:
         return None not in words[:2] and _WRITING_VERBS[program].isdisjoint(words[:3])
     return _is_plain_file_program(program, words)

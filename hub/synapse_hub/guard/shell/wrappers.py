@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from synapse_hub.guard.shell.command import Word, program_of
 from synapse_hub.guard.shell.limits import MAX_PATH_CHARACTERS, Limit
+from synapse_hub.guard.shell.new_worktrees import IntoWorktree
 from synapse_hub.guard.shell.options import Arguments, all_values, arguments
 
 SHELLS = ("sh", "bash", "dash", "zsh", "ksh", "ash")
@@ -61,7 +62,9 @@ _WRAPPERS = {
     "xvfb-run": _Wrapper("e f n p s w server-args"),
 }
 # These run what follows ``--``.
-_AFTER_DASHES = ("mise exec", "mise x", "dotenv", "dotenvx run", "op run", "doppler run", "synapse-git with")
+_AFTER_DASHES = ("mise exec", "mise x", "dotenv", "dotenvx run", "op run", "doppler run")
+_OUR_STARTERS = frozenset(("alone", "new", "with", "session"))
+_OUR_VALUED = "C agent of from at slots wait"
 
 
 class Move(Enum):
@@ -74,7 +77,7 @@ class Unwrapped(NamedTuple):
     """``words``: from the real program on; ``moves``: the directories that wrappers change to, in order."""
 
     words: list[Word]
-    moves: list[Word | Move]
+    moves: list[Word | Move | IntoWorktree]
     env: dict[str, Word]
 
 
@@ -87,15 +90,16 @@ class Script(NamedTuple):
 
 
 def unwrapped(words: list[Word]) -> Unwrapped:
-    moves: list[Word | Move] = []
+    moves: list[Word | Move | IntoWorktree] = []
     env: dict[str, Word] = {}
     depth = 0
-    while (alone := _in_own_directory(words)) or (name := _wrapper_name(words)):
+    while (ours := _started_by_us(words)) or (name := _wrapper_name(words)):
         depth += 1
         Limit.WRAPPERS.check(depth)
-        if alone:
-            words = alone.words
-            moves += alone.moves
+        if ours:
+            words = ours.words
+            moves += ours.moves
+            env |= ours.env
             continue
         rest = words[len(name.split()) :]
         if name in _AFTER_DASHES:
@@ -117,12 +121,12 @@ def unwrapped(words: list[Word]) -> Unwrapped:
     return Unwrapped([None if word and UNKNOWN_VALUE in word else word for word in words], moves, env)
 
 
-def _in_own_directory(words: list[Word]) -> Unwrapped | None:
-    """The command of ``synapse-git alone`` or ``new``, however the program is called. None for any other."""
-    if "alone" not in words and "new" not in words:
+def _started_by_us(words: list[Word]) -> Unwrapped | None:
+    """The command of ``alone``, ``new``, ``with`` or ``session run``, however we are called. None for any other."""
+    if _OUR_STARTERS.isdisjoint(words):
         return None
     program, rest = program_of(words), words[1:]
-    moves: list[Word | Move] = []
+    moves: list[Word | Move | IntoWorktree] = []
     if program == "git":
         of_git = arguments(rest, "C c", leading=True)
         if of_git.operands[:1] != ["synapse"]:
@@ -132,14 +136,33 @@ def _in_own_directory(words: list[Word]) -> Unwrapped | None:
         rest = rest[2:]
     elif program not in ("synapse-git", "git-synapse"):
         return None
-    before = arguments(rest, "C agent", leading=True)
-    if before.operands[:1] == ["new"] and "--" in rest[:-1]:
-        return Unwrapped(rest[rest.index("--") + 1 :], [None], {})  # in a directory that does not exist yet
-    after = arguments(before.operands[1:], "C agent of", leading=True)
-    if before.operands[:1] != ["alone"] or not after.operands:
-        return None
-    directory = (before.values | after.values).get("C", ".")
-    return Unwrapped(after.operands, [*moves, directory, Move.INTO_PRIVATE_COPY], {})
+    given = _our_arguments(rest)
+    directory = given.values.get("C", ".")
+    match given.operands:
+        case ["alone", *command] if command:
+            return Unwrapped(command, [*moves, directory, Move.INTO_PRIVATE_COPY], {})
+        case ["new", branch, *command] if command:
+            worktree = IntoWorktree(branch, given.value("at"), "reuse" in given.options)
+            return Unwrapped(command, [*moves, directory, worktree], {})
+        case ["with", _, *command] if command:
+            return Unwrapped(command, [*moves, "."], {})  # its -C only selects the repository of the lock
+        case ["session", "run", *command] if command:
+            env = {"SYNAPSE_AGENT": given.values["agent"]} if "agent" in given.values else {}
+            return Unwrapped(command, [*moves, directory], env)
+    return None
+
+
+def _our_arguments(words: list[Word]) -> Arguments:
+    """Split the words after our program. The options of ``alone`` and ``session run`` end at their command."""
+    given = arguments(words, _OUR_VALUED)
+    for verbs in (["alone"], ["session", "run"]):
+        if given.operands[: len(verbs)] == verbs:
+            rest = list(words)
+            for verb in verbs:
+                rest.remove(verb)
+            given = arguments(rest, _OUR_VALUED, leading=True)
+            return given._replace(operands=[*verbs, *given.operands])
+    return given
 
 
 def _wrapper_name(words: list[Word]) -> str:

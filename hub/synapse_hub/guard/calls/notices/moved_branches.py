@@ -7,7 +7,7 @@ import math
 import os
 import time
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
@@ -16,7 +16,7 @@ from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import dropped_commits
 from synapse_git.merging.dropped_commits import Commit, Remains
-from synapse_git.repo import refs
+from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import lost_commits
 from synapse_git.views.lost_commits import LostCommits
@@ -27,6 +27,7 @@ from synapse_hub.guard.calls.notices import commit_loss_reports
 from synapse_hub.guard.rules.facts import OWN
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.shell.effects import EndsPullRequest
 from synapse_hub.guard.work import branch_logs
 
 _MAX_REMEMBERED_CALLS = 100
@@ -40,6 +41,7 @@ class BranchTips:
     """One repository before a call. ``tips``: the commit of each branch. ``asked``: the call runs only with a yes.
 
     ``began``, ``ended``: the call's times, in Unix seconds.
+    ``published``: if the call ends a pull request, the pushed tips. The forge keeps them after their branch is gone.
     """
 
     home: Checkout
@@ -49,6 +51,7 @@ class BranchTips:
     asked: bool
     began: float
     ended: float = math.inf
+    published: Sequence[str] = ()
 
     @cached_property
     def movers(self) -> list[Mover]:
@@ -77,7 +80,8 @@ class MovedBranches:
         for here in places:
             if here.common_dir not in found:
                 tips, stash = branch_logs.tips(here.common_dir), refs.stash(here.common_dir)
-                found[here.common_dir] = BranchTips(here, intent, tips, stash, asked, time.time())
+                published = _published(here, intent, tips)
+                found[here.common_dir] = BranchTips(here, intent, tips, stash, asked, time.time(), published=published)
         self._calls.extend(found.values())
         return list(found.values())
 
@@ -105,6 +109,9 @@ class MovedBranches:
         """Report the first move of ``branch`` that has lost work. Its tip has what later moves have lost too."""
         home = before.home
         unheld = dropped_commits.unpushed(home.root, branch, before.tips[branch])
+        if unheld and before.published and branch not in tips:
+            private = dropped_commits.listed(home.root, before.tips[branch], "--not", *before.published)
+            unheld = [commit for commit in unheld if commit in private]
         if not unheld:
             return
         worktree = _worktree_of(scene, home, branch)
@@ -144,6 +151,13 @@ class MovedBranches:
             if branch_movers.evidence(other.movers, move.branch, root, by_rebase=move.by_rebase) > evidence:
                 return Evidence.NONE
         return evidence
+
+
+def _published(here: Checkout, intent: Intent, branches: Iterable[str]) -> list[str]:
+    if not any(isinstance(effect, EndsPullRequest) for step in intent.steps for effect in step.effects):
+        return []
+    patterns = [f"refs/remotes/*/{branch}" for branch in branches]
+    return git.output(here.root, "for-each-ref", "--format=%(objectname)", *patterns).split()
 
 
 def _worktree_of(scene: Scene, home: Checkout, branch: str) -> Checkout | None:
