@@ -55,6 +55,35 @@ def common_dir(git_dir: str) -> str:
     return os.path.normpath(os.path.join(git_dir, _first_line(git_dir + "/commondir") or "."))
 
 
+def is_git_dir(directory: str) -> bool:
+    """Does it have the layout of a git dir, and no ``.git`` that Git would prefer?"""
+    if not os.path.isfile(f"{directory}/HEAD") or os.path.lexists(f"{directory}/.git"):
+        return False
+    shared = common_dir(directory)
+    return os.path.isdir(f"{shared}/objects") and os.path.isdir(f"{shared}/refs")
+
+
+def is_embedded(git_dir: str) -> bool:
+    """May this git dir have come with a project's files, and so have a stranger's configuration?
+
+    No commit can hold a ``.git``. So it has not if it lies in one, or if one leads to it.
+    """
+    real = os.path.realpath(git_dir)
+    roots = list(projects_around(real))
+    if not roots or real.startswith(f"{roots[0]}/.git/"):
+        return False
+    shared = common_dir(real)
+    with suppress(OSError):
+        for name in os.listdir(f"{shared}/worktrees"):
+            record = f"{shared}/worktrees/{name}"
+            roots.append(os.path.dirname(os.path.join(record, _first_line(f"{record}/gitdir"))))
+    for root in roots:
+        used = os.path.realpath(git_dir_of(root))
+        if real in (used, common_dir(used)) or real.startswith(f"{used}/modules/"):
+            return False
+    return True
+
+
 def is_ours(hook: str) -> bool:
     """Is the file a hook of the guard?"""
     try:

@@ -288,7 +288,8 @@ def locate(cwd: str, env: Mapping[str, str]) -> Directories:
     """As `find`, with one Git process: it reads no settings and looks for no superproject. Raises: CheckoutError."""
     clean = git.scrubbed(env)
     ask = ("--show-toplevel", "--git-dir", "--git-common-dir")
-    status, output, complaint = git.ask(["-C", cwd, "rev-parse", "--path-format=absolute", *ask], clean)
+    question = git.Question(["-C", cwd, "rev-parse", "--path-format=absolute", *ask], clean, discovers=True)
+    status, output, complaint = question.finish()
     if status:
         raise CheckoutError(_unusable(cwd, complaint, clean))
     lines = output.removesuffix(b"\n").split(b"\n")
@@ -300,7 +301,7 @@ def locate(cwd: str, env: Mapping[str, str]) -> Directories:
 def _unusable(cwd: str, complaint: str, env: Mapping[str, str]) -> str:
     if "not a git repository" in complaint:
         return f"{os.path.normpath(cwd)} is not in a Git repository. Run this in one, or name it: synapse-git -C DIR …"
-    if "must be run in a work tree" in complaint:
+    if "must be run in a work tree" in complaint or "safe.bareRepository" in complaint:
         where, known = os.path.normpath(cwd), [*map(texts.shell, all_of(cwd, env))]
         go = f"Go into a worktree: cd {' or '.join(known[:3])}" if known else "Make a worktree: git worktree add DIR"
         return f"{where} is in a bare repository or a git dir, which has no files to claim. {go}"

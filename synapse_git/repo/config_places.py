@@ -124,12 +124,8 @@ def _valid_rows(table: object) -> dict[str, Places]:
 def _repository(directory: str) -> str:
     """The common git dir. For a submodule it is the superproject's, whose settings apply there."""
     git_dir = directory
-    if not _is_git_dir(directory) and (root := layout.root_around(directory)):
+    if not layout.is_git_dir(directory) and (root := layout.root_around(directory)):
         git_dir = layout.git_dir_of(root)
     common_dir = os.path.realpath(layout.common_dir(git_dir))
     outer, is_inside, _ = common_dir.partition("/.git/")
     return f"{outer}/.git" if is_inside else common_dir
-
-
-def _is_git_dir(directory: str) -> bool:
-    return os.path.isfile(f"{directory}/HEAD") and not os.path.lexists(f"{directory}/.git")

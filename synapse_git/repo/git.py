@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import IO
 
-from synapse_git.base import trusted_programs
+from synapse_git.base import layout, trusted_programs
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
 
@@ -75,6 +75,17 @@ def scrubbed(env: Mapping[str, str]) -> dict[str, str]:
     return clean
 
 
+def in_directory(directory: str, env: Mapping[str, str]) -> Mapping[str, str]:
+    """The environment for a Git that starts in ``directory``. If that is a git dir, it is named as by ``--git-dir``.
+
+    With ``safe.bareRepository=explicit``, Git refuses to discover it. These are the variables that a discovery sets.
+    The second keeps Git from taking the directory for a worktree.
+    """
+    if "GIT_DIR" in env or not layout.is_git_dir(directory) or layout.is_embedded(directory):
+        return env
+    return {**env, "GIT_DIR": os.path.realpath(directory), "GIT_IMPLICIT_WORK_TREE": "0"}
+
+
 def program(env: Mapping[str, str]) -> str:
     """The absolute path of ``git``; relative entries of PATH are passed over, since a repository could plant one.
 
@@ -108,7 +119,12 @@ def _with_users_config(arguments: Sequence[str], env: Mapping[str, str]) -> Mapp
 
 
 def _prepared(
-    arguments: Sequence[str], env: Mapping[str, str], *, owns_index: bool = False, keeps_config: bool = False
+    arguments: Sequence[str],
+    env: Mapping[str, str],
+    *,
+    owns_index: bool = False,
+    keeps_config: bool = False,
+    discovers: bool = False,
 ) -> tuple[list[str], Mapping[str, str]]:
     """The command line and the environment of a Git process. Raises: CheckoutError."""
     if _is_confined.get():
@@ -117,6 +133,8 @@ def _prepared(
         given = env if keeps_config else _with_users_config(arguments, env)
         arguments, env = git_confinement.confined(arguments, given, lambda words: run(words, given, ok=(0, 1)))
         env = {**env, "PATH": trusted_programs.search_path(env)}
+    if arguments[0] == "-C" and "--git-dir" not in arguments and not discovers:
+        env = in_directory(arguments[1], env)
     return [program(env), *_SETTINGS, *([] if owns_index else [_NO_LOCKS]), *arguments], env
 
 
@@ -138,14 +156,16 @@ class Question:
         stdin: IO[bytes] | None = None,
         owns_index: bool = False,
         keeps_config: bool = False,
+        discovers: bool = False,
     ) -> None:
         """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none.
 
         ``owns_index``: nobody else uses the index that ``env`` names, so Git may lock it to update its caches.
         ``keeps_config``: the user's configuration is where ``env`` says, whatever `config_places` remembers.
+        ``discovers``: the directory after ``-C`` may be anybody's, so Git must apply its ``safe.*`` checks.
         """
         self._arguments = arguments
-        words, env = _prepared(arguments, env, owns_index=owns_index, keeps_config=keeps_config)
+        words, env = _prepared(arguments, env, owns_index=owns_index, keeps_config=keeps_config, discovers=discovers)
         self._child: _Child = _Child(
             words,
             env=env,

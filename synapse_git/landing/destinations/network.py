@@ -31,6 +31,7 @@ _NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GCM_INTERACTIVE": "never"}
 def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s: float | None) -> Done:
     """``timeout_s``: None if a person may be asked. Otherwise the program gets no terminal, so ssh cannot ask."""
     is_unattended = timeout_s is not None
+    env = git.in_directory(directory, env)
     with tempfile.TemporaryFile() as printed, tempfile.TemporaryFile() as errors:
         try:
             child = subprocess.Popen(

@@ -169,7 +169,11 @@ def _files_of(root: str, here: Checkout) -> str:
     """For a submodule or a separate git dir Git names that directory instead of the checkout."""
     if root != os.path.realpath(here.common_dir):
         return root
-    return here.root if here.git_dir == here.common_dir else checkout.work_tree(here.common_dir, os.environ)
+    if here.git_dir == here.common_dir:
+        return here.root
+    if git.output(here.common_dir, "rev-parse", "--is-bare-repository") == "true":
+        return ""  # its HEAD names the branch, but it has no files
+    return checkout.work_tree(here.common_dir, os.environ)
 
 
 def _left_for_a_while(here: Checkout, detached: Mapping[str, str]) -> dict[str, str]:

@@ -52,7 +52,10 @@ class Steps:
         return Steps(env | {"GIT_CONFIG_COUNT": str(count + len(settings))}, self._lock)
 
     def run(self, directory: str, script: str, **variables: str) -> Done:
-        """Run ``script`` with these shell variables, which are never parsed as code."""
+        """Run ``script`` with these shell variables, which are never parsed as code.
+
+        A script that leaves a git dir must unset ``GIT_DIR``.
+        """
         variables["program"] = git.program(self.env)
         assignments = [f"{name}=${{{number}}}" for number, name in enumerate(variables, 1)]
         source = "\n".join([*assignments, _PRELUDE, script, "exit $?"])
@@ -60,7 +63,7 @@ class Steps:
             status = subprocess.call(
                 ["/bin/sh", "-c", source, "sh", *variables.values()],
                 cwd=directory,
-                env=self.env,
+                env=git.in_directory(directory, self.env),
                 stdin=self._lock,
                 stdout=printed,
                 stderr=errors,

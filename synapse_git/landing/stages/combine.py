@@ -238,7 +238,8 @@ def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Bran
     """``branch``, checked out in a new worktree. Raises: NotLanded."""
     root = os.path.realpath(tempfile.mkdtemp(prefix=_TEMPORARY))
     script = """
-    git worktree add --quiet --detach "$root" "$tip" && cd "$root" && git symbolic-ref HEAD "$ref" && exit
+    git worktree add --quiet --detach "$root" "$tip" && cd "$root" && unset GIT_DIR &&
+        git symbolic-ref HEAD "$ref" && exit
     rmdir "$root"
     false"""
     done = steps.run(here.common_dir, script, root=root, tip=branch.commit, ref=branch.ref)

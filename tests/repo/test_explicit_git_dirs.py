@@ -1,0 +1,49 @@
+"""Everything works where Git refuses to discover a git dir, as with ``safe.bareRepository=explicit``."""
+
+import pytest
+
+from synapse_git.repo import git
+from tests.simulated_agent.agent import SimulatedAgent
+
+LAYOUTS = {
+    "plain": "git clone -q origin.git main",
+    "bare": "git clone -q --bare origin.git r.git; git --git-dir r.git worktree add -q main main",
+}
+DAY = """
+git config remote.origin.fetch '+refs/heads/*:refs/remotes/origin/*'; git fetch -q
+git config synapse.land.test true
+synapse-git install; synapse-git agents install claude
+for name in one two; do
+    (cd "$(synapse-git new $name)"; echo $name >$name; git add .; git commit -qm $name)
+done
+synapse-git conflicts; synapse-git status
+synapse-git land --pr one; synapse-git land one
+git worktree remove --force ../main-two; git switch -qc aside; synapse-git land two
+git push -q origin main; synapse-git tidy --branches
+"""
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_branches_start_land_and_are_tidied(box, layout):
+    seed = box.init("seed")
+    box.cwd = seed.parent
+    box.done("git", "config", "--global", "safe.bareRepository", "explicit")
+    box.done("sh", "-ec", f"git clone -q --bare seed origin.git; {LAYOUTS[layout]}")
+    box.cwd /= "main"
+    box.done("sh", "-exc", DAY)
+    assert box.done("git", "branch", "--format=%(refname:short)").split() == ["aside", "main"]
+    agent = SimulatedAgent.started(box, box.cwd)
+    assert agent.run("echo more >>src/a.py; git commit -qam more").ok
+    box.write("src/b.py")
+    assert agent.dry_run("git reset --hard").decision == "ask"
+    common_dir = box.done("git", "rev-parse", "--git-common-dir").strip()
+    assert "Go into a worktree" in box.synapse("-C", common_dir, "check", "a").err
+
+
+def test_a_bare_repository_among_a_projects_files_is_named_only_once_a_checkout_uses_it(box):
+    box.cwd = box.init()
+    box.done("git", "clone", "-q", "--bare", ".", "inner.git")
+    inner = str(box.cwd / "inner.git")
+    assert git.in_directory(inner, {}) == {}
+    box.done("git", "--git-dir", inner, "worktree", "add", "-q", "../linked")
+    assert git.in_directory(inner, {})["GIT_DIR"] == inner
