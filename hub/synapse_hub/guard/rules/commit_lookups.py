@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_tasks
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
 from synapse_git.changes.work import moves
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts import changed_paths
+from synapse_hub.checkouts import changed_paths, index_entries
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules import pathspecs
 from synapse_hub.guard.rules.facts import PERSON, Commit, EarlierSession, Fact, Owner, PartialStaging, StagedFile
@@ -46,7 +46,8 @@ def restaged(scene: Scene, here: Checkout, directory: str, effect: Stages | Unst
     partial &= {*listed_paths(here.root, "diff", *options)} if partial else set()
     env = git.scrubbed(os.environ) | {"GIT_DIR": here.git_dir}
     by_agents = scene.work.staging.blobs(here) if partial else {}
-    partial -= {path for path, _, blob in _entries(here, partial, env) if by_agents.get(path) == blob}
+    entries = index_entries.read(here.root, partial, env)
+    partial -= {path for path, entry in entries.items() if by_agents.get(path) == entry.id}
     partial -= _left_by_soft_reset(here, partial)
     owners = {path: scene.unfinished(here)[path].ownership.owners for path in partial}
     staged = _staged_owners(scene, here, owners, env)
@@ -124,10 +125,9 @@ def _is_touched_up(scene: Scene, here: Checkout, path: str, env: Mapping[str, st
     work = Work.of(scene.work.checkout(here).recorder)
     work.take_corrections(may_commit)
     file = work.file(path)
-    if file and work.corrected_paths:
-        for _, mode, blob in _entries(here, [path], env):
-            content = work.tree.objects.read(blob, HISTORY_MAX_FILE_BYTES)
-            return PERSON not in scene.owners(file.others_in(mode, content, may_commit), here)
+    if file and work.corrected_paths and (entry := index_entries.read(here.root, [path], env).get(path)):
+        content = work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+        return PERSON not in scene.owners(file.others_in(entry.mode, content, may_commit), here)
     return False
 
 
@@ -187,7 +187,7 @@ def _staged_owners(
     staged = dict(owners)
     recorder = scene.work.checkout(here).recorder
     work = Work.of(recorder)
-    entries = {path: (mode, blob) for path, mode, blob in _entries(here, mixed, env)}
+    entries = index_entries.read(here.root, mixed, env)
     for path in mixed:
         file = work.file(path)
         if file and path in entries:
@@ -197,16 +197,6 @@ def _staged_owners(
         elif file and not file.mode:  # a deletion is its writer's alone
             staged[path] = file.owners
     return staged
-
-
-def _entries(here: Checkout, paths: Collection[str], env: Mapping[str, str]) -> Iterator[tuple[str, int, str]]:
-    """Path, mode and blob of each of ``paths`` that the index has."""
-    asked = ["-C", here.root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
-    for line in repo_paths.from_bytes(git.run(asked, env) if paths else b"").split("\0")[:-1]:
-        fields, _, path = line.partition("\t")
-        mode, blob, _ = fields.split()
-        if path in paths:
-            yield path, int(mode, 8), blob
 
 
 def _has_markers(path: str) -> bool:
