@@ -13,12 +13,22 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.stages.checks import check_finished
+from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destination, Destinations
 from synapse_git.landing.stages.people import people_in
+from synapse_git.merging import merged_branches
 from synapse_git.repo import git, mainlines
+from synapse_git.repo.checkout import Checkout
 
 
-def plan(invocation: Invocation, chosen: Sequence[str], destinations: Destinations, *, predict: bool) -> list[Outcome]:
+def plan(
+    invocation: Invocation,
+    chosen: Sequence[str],
+    destinations: Destinations,
+    *,
+    predict: bool,
+    method: Method = Method.REBASE,
+) -> list[Outcome]:
     """What would become of ``chosen``, or of all worktrees. ``predict``: note the conflicts that are to be expected."""
     here = invocation.checkout
     known = branches.read(here)
@@ -29,7 +39,7 @@ def plan(invocation: Invocation, chosen: Sequence[str], destinations: Destinatio
     if predict:
         for name, outcome in outcomes.items():
             if outcome.status is Status.PLANNED:
-                _list_commits(invocation, known[name], destinations, outcome)
+                _list_commits(invocation, known[name], destinations, method, outcome)
     names = [name for name, outcome in outcomes.items() if outcome.status is Status.PLANNED]
     ordered = []
     for into in dict.fromkeys(outcomes[name].into for name in names):
@@ -50,14 +60,27 @@ def plan(invocation: Invocation, chosen: Sequence[str], destinations: Destinatio
     return [outcomes[name] for name in dict.fromkeys([*names, *outcomes])]
 
 
-def _list_commits(invocation: Invocation, branch: Branch, destinations: Destinations, outcome: Outcome) -> None:
+def _list_commits(
+    invocation: Invocation, branch: Branch, destinations: Destinations, method: Method, outcome: Outcome
+) -> None:
     try:
         main = destinations.plan(branch).main()
         outcome.commits = inheritance.checked_commits(invocation, branch, main)
+        if _merges_rewritten_commits(invocation.checkout, branch, main, method):
+            inheritance.check_merge(invocation, branch, main)
     except NotLanded as failure:
         outcome.status, outcome.failure = Status.FAILED, failure
     else:
         outcome.notes += inheritance.notes(outcome.commits, main)
+
+
+def _merges_rewritten_commits(here: Checkout, branch: Branch, main: Branch, method: Method) -> bool:
+    """A branch with merge commits is merged in place of a rebase."""
+    if method is Method.REBASE and branches.divergence(here, branch, main).has_merges:
+        method = Method.MERGE
+    if method is not Method.MERGE:
+        return False
+    return merged_branches.merged_part(here.common_dir, branch.commit, main.commit).is_rewritten
 
 
 def _note_obstacles(

@@ -39,6 +39,8 @@ def test_a_merge_does_not_bring_back_the_history_of_a_purged_file(project, remot
         project.commit(script)
     project.branch("cart")
     project.sh("git push -q; git rebase -q --onto HEAD~3 HEAD~; git push -qf")
+    assert remote.land("cart", "--merge", "--dry-run")["reason"] == "base"
+    assert remote.land("cart", "--dry-run")["status"] == "planned"
     assert remote.land("cart", "--merge")["reason"] == "base"
     assert remote.land("cart")["status"] == "pushed"
     assert "dump.sql" not in remote.sh("git log --all --name-only")

@@ -91,16 +91,16 @@ def land(
     if not chosen and not everything:
         chosen = [selection.own_branch(here, known, main)]
     base = destinations.main() if by_pr else known[main]
+    method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
     if dry_run:
         from synapse_git.landing import planning  # loads pygit2
 
-        outcomes = planning.plan(invocation, chosen, destinations, predict=True)
+        outcomes = planning.plan(invocation, chosen, destinations, predict=True, method=method)
         for outcome in outcomes:
             invocation.reporter.outcome(outcome)
     else:
         request = permission.Request(everything, into is not None, by_pr)
         checks.check_approved(invocation, request, [known[name] for name in chosen], destinations)
-        method = Method.MERGE if merge else Method.SQUASH if squash else Method.REBASE
         outcomes = turn.land_all(invocation, chosen, destinations, method, remove=remove)
     notes = remarks.on_all(invocation, base, outcomes)
     if dry_run and by_pr and not forges.is_any_installed(context.env):

@@ -43,7 +43,7 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
     here, invocation = context.checkout, land_report.invocation(context)
     verdicts = []
     with interruptible(), ExitStack() as stack:
-        notes = _fetch(invocation, with_branches=with_branches)
+        notes = _fetch(invocation, with_branches=with_branches, dry_run=dry_run)
         steps = None
         if not dry_run:
             lock = stack.enter_context(state.locked(here, partial(_say_waiting, here.common_dir)))
@@ -78,7 +78,7 @@ def _say_waiting(common_dir: str) -> None:
         output.message(running.describe())
 
 
-def _fetch(invocation: Invocation, *, with_branches: bool) -> list[str]:
+def _fetch(invocation: Invocation, *, with_branches: bool, dry_run: bool) -> list[str]:
     """Returns a note for each fetch that fails: what was merged at the last one still is."""
     here, network = invocation.checkout, Network(invocation.caller.env, attended=invocation.attended)
     notes = []
@@ -88,10 +88,13 @@ def _fetch(invocation: Invocation, *, with_branches: bool) -> list[str]:
         done = network.fetch(here.root, remote)
         renamed = None
         if not done.ok and remote == mainlines.read(here.common_dir).remote_main:
-            renamed = default_branch.follow_rename(network, here.root, remote)
+            find = default_branch.successor if dry_run else default_branch.follow_rename
+            renamed = find(network, here.root, remote)
         if renamed:
             notes.append(f"{shown} is gone, and the remote's default branch is now {repo_paths.show(renamed.short)}")
-        if not done.ok and not renamed:
+        if renamed and dry_run:
+            notes.append(f"this dry run goes by the last fetch of {shown}. A real one follows, and may remove more")
+        elif not done.ok and not renamed:
             why = "".join(done.errors[:1]).removeprefix("fatal: ")
             notes.append(f"Git could not fetch {shown}, so the last fetch is used: {why}")
         elif partial_clones.is_partial(here.common_dir):

@@ -37,6 +37,9 @@ def test_a_renamed_default_branch_is_followed(project, remote):
     project.sh("git push -q origin one")
     remote.sh("git branch -m main stem")
     remote.colleague("git merge -q --squash origin/one", "stem")
+    before = project.sh("git for-each-ref")
+    assert "is now origin/stem" in project.sh("synapse-git tidy --branches --dry-run 2>&1")
+    assert project.sh("git for-each-ref") == before
     assert "removed one" in project.sh("synapse-git tidy --branches")
     project.branch("two")
     assert remote.land("two")["into"] == "origin/stem"
