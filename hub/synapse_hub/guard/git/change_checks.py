@@ -118,16 +118,17 @@ class ChangeChecks:
         problem, remarks, unchecked = self._guard.claims.judge_change(change, staged.giving_way)
         takes_agents_work = any(owner.kind == "agent" for owner in owners.values())
         is_conflict = takes_agents_work or (problem and not unchecked)
-        if staged.revert and not is_conflict:
+        if staged.revert and not is_conflict and not reason:
             raise Objection(staged.revert)
         if not is_conflict and not reason and self.has_tool_hooks(change.author):
             self._ask_about_persons_claims(hook, change, approval)
-        if not problem and not others:
-            return remarks
-        if reason:
+        if reason and (problem or others or staged.revert):
             self._log.override(change, reason)
             self._overridden.setdefault(process, set()).update(paths)
             trim(self._overridden, _MAX_OVERRIDDEN)
+        if not problem and not others:
+            return remarks
+        if reason:
             why = refusal_text.brief(problem, change.here) if problem else f"{repo_paths.show(others[0])} is not yours"
             return [f"{why}. The change is allowed, and your reason is recorded ({refusal_text.OVERRIDE})"]
         if not unchecked or change.policy.owner_down == "refuse":

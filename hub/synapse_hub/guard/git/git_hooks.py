@@ -106,14 +106,13 @@ class GitHooks:
         return told + warnings
 
     def _check_resets(self, call: HookCall, author: Author, here: Checkout) -> tuple[str, list[str]]:
-        """If the commit takes out what a reset has brought in: the refusal for an agent, or else a warning."""
+        """If the commit takes out what a reset has brought in: an agent's refusal, and the warning if it goes in."""
         env = {"GIT_INDEX_FILE": f"{here.git_dir}/index"} | call.git_env()
         reverted = self._checks.resets.find(here, env)
         if not reverted or git_operation.under_way(here.git_dir, "", call.pid).way_out:
             return "", []
-        if author.person or override_reason(call.env):
-            return "", [refusal_text.of_revert(reverted, here.root, is_refused=False)]
-        return refusal_text.of_revert(reverted, here.root, is_refused=True), []
+        refusal = "" if author.person else refusal_text.of_revert(reverted, here.root, is_refused=True)
+        return refusal, [refusal_text.of_revert(reverted, here.root, is_refused=False)]
 
     def _check_index(self, call: HookCall, here: Checkout) -> None:
         """Refuse anybody's commit that reverts another only because the index is stale. Raises: Objection."""

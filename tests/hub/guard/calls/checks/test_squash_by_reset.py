@@ -79,3 +79,9 @@ def test_a_squash_passes_once_the_files_have_mains_changes(agent):
     agent.run("git reset --soft main")
     agent.edit("long.txt", "line 3\n", "colleague\n")
     agent.run("git commit -qm all long.txt src/a.py")
+
+
+def test_an_override_is_logged(box, agent):
+    agent.run("git reset --soft main")
+    agent.run_script("SYNAPSE_OVERRIDE='meant to go' git commit -qm all")
+    assert box.done("synapse-git", "log").count("meant to go") == 1
