@@ -12,7 +12,7 @@ LAYOUTS = {
 DAY = """
 git config remote.origin.fetch '+refs/heads/*:refs/remotes/origin/*'; git fetch -q
 git config synapse.land.test true
-synapse-git install; synapse-git agents install claude
+synapse-git install
 for name in one two; do
     (cd "$(synapse-git new $name)"; echo $name >$name; git add .; git commit -qm $name)
 done
@@ -20,6 +20,7 @@ synapse-git conflicts; synapse-git status
 synapse-git land --pr one; synapse-git land one
 git worktree remove --force ../main-two; git switch -qc aside; synapse-git land two
 git push -q origin main; synapse-git tidy --branches
+synapse-git agents install claude
 """
 
 
@@ -30,8 +31,8 @@ def test_branches_start_land_and_are_tidied(box, layout):
     box.done("git", "config", "--global", "safe.bareRepository", "explicit")
     box.done("sh", "-ec", f"git clone -q --bare seed origin.git; {LAYOUTS[layout]}")
     box.cwd /= "main"
-    box.done("sh", "-exc", DAY)
-    assert box.done("git", "branch", "--format=%(refname:short)").split() == ["aside", "main"]
+    printed = box.done("sh", "-exc", DAY)
+    assert box.done("git", "branch", "--format=%(refname:short)").split() == ["aside", "main"], printed
     agent = SimulatedAgent.started(box, box.cwd)
     assert agent.run("echo more >>src/a.py; git commit -qam more").ok
     box.write("src/b.py")
