@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
+from synapse_git.agents import pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import uninterrupted
@@ -63,6 +64,10 @@ class Lander:
             try:
                 with activity.announced(self._here.common_dir, self._invocation.caller.agent, name, branch.root):
                     self._check_and_land(branch, people, outcome, is_named=is_named)
+            except claims.UnderPersonsClaim as failure:
+                caller = self._invocation.caller
+                failure.fix = pending_calls.refuse_running(caller.hub, caller.agent, "\n".join(failure.questions))
+                outcome.failure = failure
             except NotLanded as failure:
                 outcome.failure = failure
             self._remember(branch, outcome, people)

@@ -20,6 +20,7 @@ from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.verdict import Question
 from synapse_hub.service import overrides
 from synapse_hub.service.callers import named, owner
+from synapse_hub.service.consent_queries import query_with_consent
 from synapse_hub.service.fields import checked
 from synapse_hub.service.services import Services
 from synapse_hub.service.verdicts import Judgement, Trial
@@ -54,6 +55,14 @@ async def guard(services: Services, request: Request) -> Response:
     question = made_from(body, Question, agent=agent, unclaimed=body.policy.unclaimed, session=session)
     await services.peer_feeds.wait_for_news(question.namespace)
     requests.drop_if_abandoned(request)
+    is_local_query = "synapse-query" in request.headers and not requests.peer(request)
+    if is_local_query and services.consent and services.consent.may_ask(agent):
+        asked = list(body.paths)
+        if streamed:
+            async for paths in _stream(request, whole=False):
+                asked += paths
+        judgement = await query_with_consent(services, services.consent, question, asked, requests.principal(request))
+        return _response(services, judgement)
     trial = Trial(
         services,
         question,

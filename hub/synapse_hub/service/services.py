@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Protocol
 
 from synapse_git.base.bounded import trim
 from synapse_hub import async_writer, hub_config
@@ -13,6 +14,7 @@ from synapse_hub.core.commands import Command
 from synapse_hub.core.events import Event
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.state import State
+from synapse_hub.core.verdict import Question
 from synapse_hub.hub_config import HubFile
 from synapse_hub.journal.sqlite_store import StoreError
 from synapse_hub.service.changes import Changes
@@ -34,6 +36,16 @@ from synapse_hub.writer import Answered, Hub
 
 _MAX_MENTIONED = 4096
 _AFTER_REPAIR = "Then restart the hub, and try again: synapse-git hub stop"
+
+
+class PersonsConsent(Protocol):
+    """What the guard knows about the person's yes to an agent's work under the person's claims."""
+
+    def is_person(self, name: str) -> bool: ...
+
+    def may_ask(self, agent: str) -> bool: ...
+
+    def unanswered(self, query: Question, paths: Sequence[str]) -> list[str] | None: ...
 
 
 class Services:
@@ -83,6 +95,7 @@ class Services:
         # Up to which message each agent was told that something waits for it.
         self.mentioned: dict[str, int] = {}
         self.roster = Roster(hub)
+        self.consent: PersonsConsent | None = None  # set by the guard, if this hub has one
 
     def moment(self) -> Moment:
         """Now, by both clocks."""

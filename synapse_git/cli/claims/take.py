@@ -192,7 +192,9 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
         if guard_settings.of(here).owner_down == "refuse":
             raise claiming.owner_unreachable(verdict)
         output.message(claiming.unconfirmed_note(verdict))
-    if remark and verdict["conflicts"]:
+    if verdict.get("questions"):
+        verdict["fix"] = "That is the user's own claim. Make the edit with your edit tool, and the user is asked"
+    elif remark and verdict["conflicts"]:
         verdict["fix"] = remark
     elif remark:
         output.message(remark)

@@ -19,6 +19,14 @@ from synapse_git.repo.checkout import Checkout
 _RENEW_S = MINIMUM_TTL_SECONDS / 3
 
 
+class UnderPersonsClaim(NotLanded):
+    """An agent's landing changes files that the person has claimed. A yes to ``questions`` lets it through."""
+
+    def __init__(self, refusal: NotLanded, questions: Sequence[str]) -> None:
+        super().__init__(refusal.reason, refusal.detail, paths=refusal.paths)
+        self.questions = questions
+
+
 @contextmanager
 def worktree_held(invocation: Invocation, branch: Branch, people: Collection[str]) -> Iterator[str]:
     """Keep others out of the branch's worktree. Yields another name for Git to act under, or ''. Raises: NotLanded.
@@ -82,7 +90,10 @@ def check_claims(invocation: Invocation, main: Branch, paths: Sequence[str], aut
         verdict = {"conflicts": [], "unconfirmed": refusal.problem["detail"]}
         verdict["unconfirmed_fix"] = unchecked_changes.advice(refusal.problem)
     if held := [claim for claim in verdict["conflicts"] if claim["worktree"] or claim["owner"] not in authors]:
-        raise _claimed(invocation, f"it changes files that are claimed on {main.shown}", held)
+        refusal = _claimed(invocation, f"it changes files that are claimed on {main.shown}", held)
+        if questions := verdict.get("questions"):
+            raise UnderPersonsClaim(refusal, questions)
+        raise refusal
     if verdict.get("unconfirmed"):
         if guard_settings.of(there).owner_down == "refuse" or _is_claimed_elsewhere(invocation, there, spelled):
             raise claiming.owner_unreachable(verdict)

@@ -16,6 +16,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.claim import Claim, TaskKey, comparable, tree_key
 from synapse_hub.core.events import ClaimReleased, Event, LeaseExpired
+from synapse_hub.core.verdict import Question
 from synapse_hub.guard.sessions.approvals import LASTING_YES
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.service.services import Services
@@ -31,6 +32,7 @@ class PersonsClaims:
         self._hub = services.hub
         self._hub.subscribe(self._on_events)
         self._claims.subscribe(self._on_team_claim_end)
+        services.consent = self
 
     def is_person(self, name: str) -> bool:
         return name == self.name
@@ -50,8 +52,23 @@ class PersonsClaims:
 
     def questions(self, agent: str, here: Checkout, paths: Collection[str]) -> list[str]:
         """What the person must say yes to before ``agent`` changes ``paths``: one line for each claim."""
+        return self._questions(agent, [claim for claim, _ in self._on(here, paths)])
+
+    def may_ask(self, agent: str) -> bool:
+        """Has the person any claim, and can ``agent`` get a yes?"""
+        return not self.is_person(agent) and self._sessions.has_hooks(agent) and bool(self._claims.owned(self.name))
+
+    def unanswered(self, query: Question, paths: Sequence[str]) -> list[str] | None:
+        """`questions`, for `check` and `land`. None if the person holds none of ``paths``, or admits nobody."""
+        claims = [claim for claim, _ in self._in_trees(query.namespace, query.worktree, paths)]
+        if not claims or not all(map(self.is_typed, claims)):
+            return None
+        approved = "\n".join(pending_calls.yes_reasons(self._sessions.env, query.agent))
+        return [question for question in self._questions(query.agent, claims) if question not in approved]
+
+    def _questions(self, agent: str, claims: Sequence[Claim]) -> list[str]:
         questions = []
-        for claim, _ in self._on(here, paths):
+        for claim in claims:
             has_yes = self._sessions.notices.has_told(top(agent), self._key(agent, claim))
             if self.is_typed(claim) and not has_yes and not self.is_person(agent):
                 questions.append(_question(claim))
@@ -73,9 +90,14 @@ class PersonsClaims:
 
     def _on(self, here: Checkout, paths: Collection[str]) -> list[tuple[Claim, list[str]]]:
         """The person's claims that overlap ``paths``, each with those paths."""
+        if not self._claims.owned(self.name):
+            return []  # without reading the checkout's ids
+        return self._in_trees(here.namespace(), here.tree(), paths)
+
+    def _in_trees(self, namespace: str, tree: str, paths: Collection[str]) -> list[tuple[Claim, list[str]]]:
         found = []
         for claim in self._claims.owned(self.name):
-            if claim.tree not in (tree_key("", here.tree()), tree_key(here.namespace(), "")):
+            if claim.tree not in (tree_key("", tree), tree_key(namespace, "")):
                 continue
             scope = Paths(claim.scope())
             if held := [path for path in paths if scope.touch(*comparable(claim.worktree, [path]))]:

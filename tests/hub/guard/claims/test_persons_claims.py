@@ -17,7 +17,10 @@ def test_one_yes_covers_the_sessions_edits_and_commits_under_that_claim(box, cla
     agent = claude("one")
     claim(box)
     assert "has claimed src (task rewrite)" in agent.append("src/a.py", check=False).question
+    checked = agent.run("synapse-git check src/b.py", check=False).result
+    assert checked.code == 1 and "the user is asked" in checked.text
     assert agent.append("src/a.py", yes=True).question
+    agent.run("synapse-git check src/b.py")
     box.stop_hub()
     box.done("synapse-git", "renew", "-t", "rewrite")
     agent.run("echo more >>src/b.py")
@@ -44,6 +47,16 @@ def test_an_agent_is_not_told_that_the_person_is_in_its_way(box, claude):
     agent = claude("one")
     agent.run("git switch -c rewrite")
     assert "refused" not in agent.heard()
+
+
+def test_an_agents_landing_into_the_claim_needs_a_yes(box, claude):
+    box.done("git", "config", "synapse.land.agents", "allow")
+    box.done("sh", "-ec", "git switch -qc fix; echo fix >>src/a.py; git commit -qam fix; git switch -q main")
+    claim(box)
+    agent = claude("one")
+    assert agent.run("synapse-git land fix", check=False).result.code == 1
+    assert "has claimed src" in agent.run("synapse-git land fix", yes=True).question
+    assert "fix" in box.done("git", "show", "main:src/a.py")
 
 
 def test_a_chosen_name_still_denies(box, claude):

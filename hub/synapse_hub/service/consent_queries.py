@@ -1,0 +1,34 @@
+"""Answer the query of an agent that may work under the person's own claims, once the person has said yes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from synapse_hub.core.refusals import Decided
+from synapse_hub.core.verdict import Question
+from synapse_hub.service.services import PersonsConsent, Services
+from synapse_hub.service.verdicts import Judgement, Trial
+from synapse_hub.writer import Answered
+
+
+async def query_with_consent(
+    services: Services, consent: PersonsConsent, query: Question, paths: Sequence[str], principal: str
+) -> Judgement:
+    """A refusal has ``questions`` if a yes to those is all that the agent lacks. Raises: Rejected."""
+
+    async def judge(outranks: Callable[[str], bool] | None) -> Judgement:
+        trial = Trial(services, query, principal=principal, query=True, outranks=outranks)
+        trial.judge(paths)
+        return await trial.finish()
+
+    questions = consent.unanswered(query, paths)
+    if questions is None:
+        return await judge(None)
+    after_yes = await judge(consent.is_person)
+    if not questions:
+        return after_yes
+    before_yes = await judge(None)
+    if after_yes.verdict == "refuse" or not before_yes.document().get("conflicts"):
+        return before_yes
+    document = before_yes.document() | {"questions": questions}
+    return Judgement(Answered(Decided([], document), document["seq"], document["now"]))
