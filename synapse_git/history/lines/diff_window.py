@@ -7,7 +7,7 @@ equal lines beyond a pair matter only in that they may repeat a line near the ch
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from itertools import chain
 from typing import NamedTuple
 
@@ -15,6 +15,8 @@ from typing import NamedTuple
 _MARGIN = 30
 # Finding a window takes longer than the diff of fewer lines.
 _MIN_LEFT_OUT = 200
+# Slices compare faster than their lines one by one.
+_BATCH = 50
 
 
 class Window(NamedTuple):
@@ -28,7 +30,7 @@ class Window(NamedTuple):
 def around_change(old: Sequence[bytes], new: Sequence[bytes]) -> Window:
     """The whole versions, if they are short or have no unique lines around the change."""
     equal_above = _count_equal(old, new)
-    equal_below = _count_equal(reversed(old[equal_above:]), reversed(new[equal_above:]))
+    equal_below = _count_equal(old[equal_above:][::-1], new[equal_above:][::-1])
     above, below = max(equal_above - _MARGIN, 0), max(equal_below - _MARGIN, 0)
     if above + below < _MIN_LEFT_OUT:
         return Window(old, new)
@@ -51,11 +53,11 @@ def around_change(old: Sequence[bytes], new: Sequence[bytes]) -> Window:
     return Window([*old_part, *repeated], [*new_part, *repeated])
 
 
-def _count_equal(old: Iterable[bytes], new: Iterable[bytes]) -> int:
+def _count_equal(old: Sequence[bytes], new: Sequence[bytes]) -> int:
     """How many lines are equal before the first difference."""
-    count = 0
-    for old_line, new_line in zip(old, new, strict=False):
-        if old_line != new_line:
-            break
+    count, shorter = 0, min(len(old), len(new))
+    while count + _BATCH <= shorter and old[count : count + _BATCH] == new[count : count + _BATCH]:
+        count += _BATCH
+    while count < shorter and old[count] == new[count]:
         count += 1
     return count

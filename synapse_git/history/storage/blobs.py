@@ -12,6 +12,7 @@ import zlib
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
+from functools import lru_cache
 from typing import BinaryIO, NamedTuple
 
 from synapse_git.base import digests, files, texts
@@ -39,9 +40,19 @@ class _CachedBlob(NamedTuple):
 
 def blob_id(content: bytes, algorithm: str = "sha1") -> str:
     """Git's id of ``content``. The history always uses SHA-1, whatever the repository does."""
+    if len(content) <= _MAX_CACHED_BYTES:
+        return _cached_id(content, algorithm)
+    return _computed_id(content, algorithm)
+
+
+def _computed_id(content: bytes, algorithm: str) -> str:
     digest = digests.stream(algorithm, _header(len(content)))
     digest.update(content)
     return digest.hexdigest()
+
+
+# Most stages of the recorder ask for the id of the same content.
+_cached_id = lru_cache(_MAX_CACHED)(_computed_id)
 
 
 def stream_id(file: BinaryIO, size: int) -> str:
