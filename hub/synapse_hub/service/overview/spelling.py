@@ -25,13 +25,25 @@ class ViewSpelling:
         """A copy of ``view`` with real spellings, or ``view`` if that takes too long. ``roots``: by worktree id."""
         if self._running and not self._running.done():
             return view
+        self._by_root = {root: self._by_root[root] for root in roots.values() if root in self._by_root}
+        if not self._may_fold(view, roots):
+            return view
         self._running = asyncio.ensure_future(asyncio.to_thread(self._restore, view, roots))
         done, _ = await asyncio.wait([self._running], timeout=_PATIENCE_S)
         return done.pop().result() if done else view
 
-    def _restore(self, view: Snapshot, roots: Mapping[str, str]) -> Snapshot:
-        self._by_root = {root: self._by_root[root] for root in roots.values() if root in self._by_root}
+    def _may_fold(self, view: Snapshot, roots: Mapping[str, str]) -> bool:
+        """Does the view show a checkout that folds its paths, or that was not read yet?"""
+        shown = {place.worktree for place in view.worktrees}
+        shown.update(span.worktree for span in view.spans)
+        shown.update(event.worktree for event in view.news if event.kind != "message")
+        for worktree in shown.intersection(roots):
+            spelling = self._by_root.get(roots[worktree])
+            if spelling is None or spelling.folds:
+                return True
+        return False
 
+    def _restore(self, view: Snapshot, roots: Mapping[str, str]) -> Snapshot:
         def spelling(worktree: str) -> Spelling:
             return self._spelling(roots.get(worktree, ""))
 
