@@ -12,6 +12,8 @@ from synapse_hub.guard.shell.programs import Writes, git_verb, only_reads, write
 __all__ = ["Writes", "describe", "may_detach", "may_write"]
 
 _DETACHING = re.compile(r"(?<![&>|<])&(?![&>])|\b(nohup|setsid|disown)\b")
+# Each match has one of these. A plain search for them is many times faster.
+_DETACHING_WORDS = ("&", "nohup", "setsid", "disown")
 
 
 def may_write(commands: Sequence[Command]) -> Writes:
@@ -22,7 +24,7 @@ def may_write(commands: Sequence[Command]) -> Writes:
 
 def may_detach(line: str) -> bool:
     """May something that the command line starts go on after it?"""
-    return bool(_DETACHING.search(line))
+    return any(word in line for word in _DETACHING_WORDS) and bool(_DETACHING.search(line))
 
 
 def describe(commands: Sequence[Command]) -> str:

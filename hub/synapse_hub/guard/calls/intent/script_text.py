@@ -22,6 +22,8 @@ _SEARCHING = re.compile(
     r"glob(?!al)|\bwalk|iterdir|listdir|scandir|readdir|ls-files|(['\"`}]|%s)\.[A-Za-z]\w{0,7}['\"`]"
 )
 _STARTING = re.compile(r"subprocess|child_process|\bsystem\b|\bpopen\b|\bspawn|\bexec(File)?(Sync)?\(")
+# Each match has one of these. A plain search for them is many times faster.
+_STARTING_WORDS = ("process", "system", "popen", "spawn", "exec")
 _STRING = re.compile(r"'[^'\n]{0,500}'|\"[^\"\n]{0,500}\"")
 # A string literal, up to the end of its line or of the script if it is not closed.
 _LITERAL = re.compile(
@@ -90,7 +92,7 @@ def searches(script: str) -> bool:
 
 
 def starts_programs(script: str) -> bool:
-    return bool(_STARTING.search(script))
+    return any(word in script for word in _STARTING_WORDS) and bool(_STARTING.search(script))
 
 
 def possible_paths(script: str) -> list[str]:
