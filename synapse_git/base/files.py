@@ -21,10 +21,13 @@ def read(path: str, most: int) -> bytes:
     """
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC)
     try:
-        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+        status = os.fstat(descriptor)
+        if not stat.S_ISREG(status.st_mode):
             raise OSError(errno.EINVAL, "it is not a regular file", path)
+        # Allocating `most` bytes can cost more than the read. The size is only a hint: /proc reports 0.
+        buffer_bytes = max(status.st_size, 1 << 16)
         found = b""
-        while len(found) < most and (part := os.read(descriptor, most - len(found))):
+        while len(found) < most and (part := os.read(descriptor, min(most - len(found), buffer_bytes))):
             found += part
         return found
     finally:
