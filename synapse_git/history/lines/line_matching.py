@@ -131,10 +131,21 @@ def slides(hunk: Hunk, old: Sequence[bytes], low: int, high: int) -> Iterator[Hu
 
 def equal_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
     """The indexes of lines that are in both, in order."""
+    return _pairs_in(_equal_runs(old, new))
+
+
+def _pairs_in(runs: Iterable[tuple[int, int, int]]) -> Iterator[tuple[int, int]]:
+    for at_old, at_new, length in runs:
+        for step in range(length):
+            yield at_old + step, at_new + step
+
+
+def _equal_runs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int, int]]:
+    """For each run of lines that are in both: its start in ``old`` and in ``new``, and its length."""
     at_old = at_new = 0
     ended = [[line if line.endswith(b"\n") else line + b"\0\n" for line in side] for side in (old, new)]
     for hunk in (*hunks(*ended), Hunk(len(old), len(old), [])):
-        yield from ((at_old + step, at_new + step) for step in range(hunk.start - at_old))
+        yield at_old, at_new, hunk.start - at_old
         at_new += hunk.start - at_old + len(hunk.new)
         at_old = hunk.end
 
@@ -144,7 +155,10 @@ def reindenting_hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] 
 
     A plain diff takes the `end` of an inner block for that of the outer one, which has its indentation now.
     """
-    pairs = list(equal_pairs([line.lstrip(b" \t") for line in old], [line.lstrip(b" \t") for line in new]))
+    runs = list(_equal_runs([line.lstrip(b" \t") for line in old], [line.lstrip(b" \t") for line in new]))
+    if all(old[at_old : at_old + length] == new[at_new : at_new + length] for at_old, at_new, length in runs):
+        return None  # the usual edit, which needs no pass over each pair
+    pairs = list(_pairs_in(runs))
     unchanged = [(at_old, at_new) for at_old, at_new in pairs if old[at_old] == new[at_new]]
     reindented, removed = len(pairs) - len(unchanged), len(old) - len(pairs)
     if reindented <= removed:
