@@ -36,6 +36,8 @@ _QUICK_SCAN_S = 0.3
 # Git's lock file counts as left behind after this time.
 _STALE_LOCK_S = 60.0
 _LOCK_WAIT_S = 10.0
+# A rebase that has made no step for this long counts as stopped.
+_REBASE_STEP_S = 1.0
 _OPERATIONS = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "SQUASH_MSG", "rebase-merge", "rebase-apply")
 _STOPS = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "REBASE_HEAD")
 _STOP_DELAY_S = 0.1
@@ -339,6 +341,9 @@ class WatchedCheckout:
         return wrote_index or self._git_is_busy() or refs.head(tree.git_dir) != self.recorder.head
 
     def _git_is_busy(self) -> bool:
+        # A rebase holds no lock between its steps, but rewrites its list at each.
+        if time.time() - files.written_at(f"{self.recorder.tree.git_dir}/rebase-merge") < _REBASE_STEP_S:
+            return True
         locks = (f"{self.recorder.tree.git_dir}/{name}" for name in ("index.lock", "HEAD.lock"))
         return any(time.time() - files.written_at(path) < _STALE_LOCK_S for path in locks)
 

@@ -287,10 +287,12 @@ def test_an_overflow_of_the_queue_loses_nothing(box, place, watched):
 
 
 @INOTIFY
-def test_between_sync_points_a_change_waits_while_git_holds_its_lock(box, place, watched):
+@pytest.mark.parametrize("name", ["index.lock", "rebase-merge"])
+def test_between_sync_points_a_change_waits_while_git_holds_its_lock(box, place, watched, name):
     """In the midst of an operation nobody can tell what is whose; a lock that was left behind holds up nobody."""
-    lock = place / ".git/index.lock"
+    lock = place / ".git" / name
     lock.touch()
+    os.utime(lock, (0, time.time() + 30))
     time.sleep(0.3)
     box.write("src/a.py")
     time.sleep(0.6)
