@@ -120,9 +120,6 @@ class Session:
         asked = before.decision == "ask"
         question = before.text if asked else ""
         if asked and not says_yes:
-            # The agent goes on with a call that only reads. That comes first: a hub that happened to
-            # poll the transcript in between would end the turn, and the seed would not repeat.
-            self.bash("pwd", says_yes=True)
             self._log_decline(about["tool_use_id"])
         if before.decision == "deny" or (asked and not says_yes):
             return Call(Result(1), ran=False, asked=asked, told=before.text, question=question)

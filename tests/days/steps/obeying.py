@@ -74,7 +74,8 @@ def _obey(day: Day, actor: Actor, root: Path, command: str, message: str, wanted
         kind = Kind.PRODUCT
     elif _DISCARDING.match(command):
         kind = Kind.DISCARD
-    act = day.run(actor, root, command, kind)
+    answers = "yes y | " if "--patch" in command else ""
+    act = day.run(actor, root, answers + command, kind)
     if "synapse-git undo" in command:
         day.facts.given_up |= act.removed
     good_advice.check(day, act, message, wanted)
