@@ -12,7 +12,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import conflict_markers, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
-from synapse_git.history.lines.writers import NOBODY, PERSON, Cause, Writer
+from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Cause, Writer
 from synapse_git.history.recording.checkout import lfs_edits
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.recording.checkout.working_tree import git_mode
@@ -151,9 +151,11 @@ def _step(
     is_shared = any(not owner.overlaps(cause.writer) for owner in owners)
     moved = renames.committed_lines(one.path, one.old) if is_shared and one.old and new.texts else ()
     judge_swap = names.by(cause.writer, one.path)
-    step = file_owners.next_write(
-        owned, old, new, cause.writer, exact=cause.exact, judge_swap=judge_swap, committed=moved
-    )
+    writer = cause.writer
+    if cause.kind is CallKind.ONLY_GIT and writer.how == "probably" and not writer.is_doubtful:
+        # Git edits no line, so one that it brings must not inherit the owner of a similar one.
+        writer = replace(writer, how="sure")
+    step = file_owners.next_write(owned, old, new, writer, exact=cause.exact, judge_swap=judge_swap, committed=moved)
     if cause.exact and is_shared:
         step = step._replace(undone=[*step.undone, *_dropped_conflict_sides(owned, old, new, cause)])
     return step._replace(undone=[] if old.mode == GITLINK else _without_markers(step.undone, old))
