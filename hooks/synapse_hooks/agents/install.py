@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -65,7 +64,11 @@ def states(root: str, env: Mapping[str, str]) -> set[tuple[str, str]]:
     found = set()
     for name in PROGRAMS:
         for scope in (CHECKOUT, USER):
-            found.add((name, _one("status", name, scope, here, env)["state"]))
+            path = _file(name, scope, here, env)
+            state = "missing"
+            if os.path.lexists(path) or PROGRAMS[name].takes_plugin:
+                state, _, _ = _state(name, scope, Configuration(name, path, env), root, env)
+            found.add((name, state))
     return found
 
 
@@ -152,6 +155,8 @@ def _names_our_hook(path: str) -> bool:
 
 
 def is_on_path(name: str, env: Mapping[str, str]) -> bool:
+    import shutil  # slow to import
+
     return shutil.which(name, path=env.get("PATH")) is not None
 
 
@@ -172,16 +177,8 @@ def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mappin
             _exclude(here, path, excluded=False)
         return about | {"changed": changed, "copy": configuration.copy}
     changed = verb == "install" and configuration.install()
-    state, detail = configuration.state()
-    root = here.root if here else ""
-    enabling = _enabling_plugin(PROGRAMS[name], scope, root, env) if state == "missing" else ""
-    if enabling:
-        about["file"] = enabling
-        state, detail = "installed", "as a plugin"
-        if not launcher_works(env):
-            state, detail = "outdated", f"{launcher(env)} is missing or of another installation"
-    if state == "installed" and (why := agent_settings.why_off(PROGRAMS[name], about["file"], root, env)):
-        state, detail = "off", why
+    state, detail, enabling = _state(name, scope, configuration, here.root if here else "", env)
+    about["file"] = enabling or path
     if verb == "status":
         return about | {"state": state, "detail": detail, "found": is_on_path(name, env), "plugin": bool(enabling)}
     if here and scope != USER and changed:
@@ -190,6 +187,22 @@ def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mappin
     if scope != USER:
         notes.append(PROGRAMS[name].project_note)
     return about | {"changed": changed, "copy": configuration.copy, "note": "\n  ".join(filter(None, notes))}
+
+
+def _state(
+    name: str, scope: str, configuration: Configuration, root: str, env: Mapping[str, str]
+) -> tuple[str, str, str]:
+    """The state of an agent's hooks, what is amiss, and the file that enables our plugin if the hooks are its."""
+    state, detail = configuration.state()
+    enabling = _enabling_plugin(PROGRAMS[name], scope, root, env) if state == "missing" else ""
+    if enabling:
+        state, detail = "installed", "as a plugin"
+        if not launcher_works(env):
+            state, detail = "outdated", f"{launcher(env)} is missing or of another installation"
+    file = enabling or configuration.path
+    if state == "installed" and (why := agent_settings.why_off(PROGRAMS[name], file, root, env)):
+        state, detail = "off", why
+    return state, detail, enabling
 
 
 def _enabling_plugin(program: AgentProgram, scope: str, root: str, env: Mapping[str, str]) -> str:

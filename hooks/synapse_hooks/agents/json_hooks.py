@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from synapse_git.agents.agent_program import BYTE_ORDER_MARK, COMMENTS, TRAILING_COMMAS
@@ -158,6 +159,7 @@ class _Part(NamedTuple):
     end: int
 
 
+@lru_cache(maxsize=4)  # one check of a file needs it several times
 def _plain(text: str) -> str:
     """``text`` with blanks in the place of whatever is no JSON."""
     return _LAST_COMMA.sub(_blanked, _COMMENT.sub(_blanked, text))

@@ -40,10 +40,10 @@ class Installation(NamedTuple):
 def parse(hook: bytes) -> list[Installation]:
     """Those in the text of a hook of any release, at least one. What that release did not write is ''."""
     text = os.fsdecode(hook)
-    values = []
-    for name in ("hub", "python", "ask|launch", "git", "release"):
-        found = re.search(rf"\n(?:{name})=({_WORD})", text)
-        values.append(shlex.split(found[1])[0] if found else "")
+    first: dict[str, str] = {}
+    for name, word in re.findall(rf"\n(hub|python|ask|launch|git|release)=({_WORD})", text):
+        first.setdefault("ask" if name == "launch" else name, shlex.split(word)[0])
+    values = [first.get(name, "") for name in Installation._fields]
     later = re.findall(rf"\nalso((?: {_WORD}){{5}})", text)
     return [Installation(*values), *(Installation(*shlex.split(words)) for words in later)]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import sqlite3
 from contextlib import suppress
 
@@ -38,6 +37,8 @@ def set_aside_at(folder: str) -> float:
 
 def erase(folder: str) -> None:
     """Delete what was set aside. Raises: OSError."""
+    import shutil  # slow to import
+
     with suppress(FileNotFoundError):
         shutil.rmtree(f"{folder}/{location.DAMAGED_OBJECTS}")
     for suffix in _DATABASE_SUFFIXES:
