@@ -6,11 +6,11 @@ import fnmatch
 import os
 import re
 import stat
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import cache
 from typing import NamedTuple
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files, ignore_patterns, repo_paths
 from synapse_git.repo import git_config
 from synapse_git.repo.settings import HISTORY_EXCLUDE, HISTORY_REBUILDABLE, Setting
 
@@ -50,24 +50,35 @@ _DEPENDENCIES = (
 _TEMPORARY = re.compile(r".+\.tmp\.\d+\.\w+|\..+\.sw[a-px]|4913|\.#.+|.+___jb_(tmp|old)___|.+\.recovered-\d+")
 # Temporary directories of ours. They land in the checkout where no other place is writable.
 _OUR_TEMPORARY = re.compile(r"(^|/)synapse-(doctor|git-merge)-\w{8}(/|$)")
+_PLAIN_NAME = re.compile(r"[^/\\\[]+")
 _SCRATCH_CHECKOUT = re.compile(r"/synapse-doctor-\w{8}/\w+$")
 
 
 class Patterns(NamedTuple):
-    """As in ``.gitignore``: a pattern with a slash starts at the top, any other matches a name at any depth."""
+    """As in ``.gitignore``, but without ``!``, and one that ends in a slash matches a file too.
 
-    paths: re.Pattern[str]
+    Patterns for a plain name are matched here, so that the defaults do not load `pathspec`.
+    """
+
     names: re.Pattern[str]
+    others: Callable[[str], bool] | None
 
     @classmethod
     def of(cls, patterns: Iterable[str]) -> Patterns:
-        cleaned = {pattern.strip().removeprefix("./").removesuffix("/**").rstrip("/") for pattern in patterns}
-        cleaned |= {pattern.replace("**/", "") for pattern in cleaned}
-        anchored = [pattern.lstrip("/") for pattern in cleaned if "/" in pattern]
-        return cls(_names(anchored), _names(pattern for pattern in cleaned if pattern and "/" not in pattern))
+        names, others = [], []
+        for given in patterns:
+            pattern = given.strip().removeprefix("./").removesuffix("/**").rstrip("/")
+            if _PLAIN_NAME.fullmatch(pattern):
+                names.append(pattern)
+            elif pattern and not pattern.startswith("!"):
+                others.append(pattern)
+        return cls(_names(names), ignore_patterns.parse(others).match_file if others else None)
 
     def match(self, path: str) -> bool:
-        return bool(self.paths.match(path) or self.names.match(path.rpartition("/")[2]))
+        directory, _, name = path.rpartition("/")
+        if self.names.match(name):
+            return True
+        return self.others is not None and self.others(path) and not (directory and self.others(directory))
 
     def cover(self, path: str) -> bool:
         """Does one match ``path`` or a directory above it?"""
@@ -95,7 +106,10 @@ class Selection(NamedTuple):
         rebuildable = [*_REBUILDABLE.split(), *values(HISTORY_REBUILDABLE)]
         entry = config.last("core.excludesfile")
         ignore_file = entry.value if entry else ""
-        return cls(Patterns.of(values(HISTORY_EXCLUDE)), Patterns.of(rebuildable), ignore_file)
+        # Earlier releases read `keys/*.pem` at any depth. Such secrets must not be copied after an upgrade.
+        excluded = [re.sub(r"/\*(?!\*)", "/**/*", pattern) for pattern in values(HISTORY_EXCLUDE)]
+        excluded += [f"**/{pattern}" for pattern in excluded if pattern.startswith("*") and "/" in pattern]
+        return cls(Patterns.of(excluded), Patterns.of(rebuildable), ignore_file)
 
     def looks_rebuildable(self, root: str, directory: str) -> bool:
         """It is, if Git also ignores it."""

@@ -1,0 +1,19 @@
+"""The patterns in settings match what Git's own would."""
+
+from synapse_git.history.storage.selection import Patterns, Selection
+
+PATHS = ["a/b.json", "a/c/b.json", "x/a/b.json", "x/y/a/c/d", "[id].ts", "i.ts"]
+
+
+def test_patterns_cover_what_git_ignores(box):
+    box.cwd = box.init("patterns")
+    for pattern in ("a/*.json", "**/a/**/b.json", "/a", "c/", r"\[id\].ts", "[^a].ts", "*/a", "a\\"):
+        box.write(".gitignore", pattern)
+        ignored = box.git("check-ignore", *PATHS).out.split()
+        assert [*filter(Patterns.of([pattern]).cover, PATHS)] == ignored, pattern
+
+
+def test_an_excluded_pattern_also_covers_deeper_files(box):
+    box.cwd = box.init("patterns")
+    box.done("git", "config", "synapse.history.exclude", "a/*.json")
+    assert [*filter(Selection.read(str(box.cwd)).excluded.cover, PATHS)] == PATHS[:2]
