@@ -43,6 +43,8 @@ def main() -> int:
         except (subprocess.CalledProcessError, ValueError) as error:
             problems.append(f"the pull requests into {base} cannot be compared: {error}")
             continue
+        if left_out := found.get("breaks_left_out"):
+            sys.stdout.write(f"::warning::the search for breaks left out {len(left_out)} pairs into {base}\n")
         unknown = {side["branch"]: side["why"] for side in found["unknown"]}
         for number in numbers:
             if why := unknown.get(f"pull/{number}/head"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import posixpath
 from collections.abc import Callable
-from functools import cached_property
+from functools import cached_property, lru_cache
 
 from synapse_git.languages import file_kinds
 from synapse_git.languages.plain_text import PlainText
@@ -44,6 +44,7 @@ def lacks_parser(path: str, content: bytes) -> bool:
     return file_kinds.is_code(path, content)
 
 
+@lru_cache(4096)
 def family(path: str) -> str:
     """'' for a file without names."""
     if path.lower().endswith(_ASSETS):
@@ -59,7 +60,8 @@ def module_name(path: str) -> str:
     """The last part of the name by which other files import this one."""
     directory, name = posixpath.split(path)
     stem = posixpath.splitext(name)[0] if language(name) else name
-    return posixpath.basename(directory) if stem in _PACKAGE_FILES else stem
+    is_part = stem in _PACKAGE_FILES or (name.endswith(".go") and directory)
+    return posixpath.basename(directory) if is_part else stem
 
 
 def source(path: str, content: bytes) -> Source:

@@ -66,7 +66,7 @@ class PythonSource(PlainText):
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
         if self._exact_tree is None:
             return self._mentions_by_tree_sitter(names)
-        return (mention for mention in self._mentions if mention.name.partition("=")[0] in names)
+        return (mention for word in sorted(self._mentions.keys() & names) for mention in self._mentions[word])
 
     def declarations(self) -> Declarations | None:
         try:
@@ -100,16 +100,18 @@ class PythonSource(PlainText):
         from synapse_git.languages import python_tree, python_tree_names, tree_source
 
         lines = self.content.split(b"\n")
-        for node in tree_source.nodes_at(names, python_tree.parse(self.content), self.content):
+        words = tree_source.WordIndex(python_tree.parse(self.content), self.content)
+        for _, node in words.find(names):
             yield from python_tree_names.mentions_at(node, lines[node.start_point[0]])
 
     @cached_property
-    def _mentions(self) -> list[Mention]:
-        mentions: list[Mention] = []
+    def _mentions(self) -> dict[str, list[Mention]]:
+        mentions: dict[str, list[Mention]] = {}
         waiting: list[tuple[ast.AST, bool]] = [(self._tree, False)] if self._tree else []
         while waiting:
             node, is_local = waiting.pop()
-            mentions += _mentions_at(node, is_local=is_local)
+            for mention in _mentions_at(node, is_local=is_local):
+                mentions.setdefault(mention.name.partition("=")[0], []).append(mention)
             if isinstance(node, ast.Name):
                 continue
             is_local = is_local or isinstance(node, _Scope)
@@ -210,5 +212,6 @@ def _imports(statement: ast.Import | ast.ImportFrom, row: int) -> Iterator[Menti
         yield Mention(alias.asname or parts[0], Role.BINDS, row)
         for part in parts:
             yield Mention(part, Role.LOADS, row)
-        if origin:
-            yield Mention(alias.name, Role.IMPORTS, row, origin[-1])
+        if isinstance(statement, ast.ImportFrom):
+            spelled = python_symbols.origin(statement)
+            yield Mention(alias.name, Role.IMPORTS, row, origin[-1], spelled)

@@ -15,6 +15,7 @@ _LocalScope = _Function | ast.Lambda | ast.ListComp | ast.SetComp | ast.DictComp
 _Imports = ast.Import | ast.ImportFrom
 
 _BUILTINS = frozenset(dir(builtins))
+_WORD = re.compile(rb"[\w\x80-\xff]+")
 _SELF = ("self", "cls")
 _EMPTY_BASES = ("object", "ABC", "Generic", "Protocol")
 # Any other decorator may change the parameters.
@@ -30,15 +31,51 @@ _Bindings = Mapping[str, Import | None]
 def declarations(tree: ast.Module, content: bytes) -> Declarations:
     lines = content.split(b"\n")
     definitions = [*_definitions(tree, "", lines)]
-    imports, has_every_name = set[Import](), bool(_DYNAMIC_NAMES.search(content))
+    imports = set[Import]()
     for node in _statements(tree):
         if isinstance(node, _Imports):
             imports.update(_imported(node, alias) for alias in node.names)
-            has_every_name |= node.names[0].name == "*"
         elif isinstance(node, ast.Global):
             definitions += [_definition(name, node, node, "", lines) for name in node.names]
-    has_every_name |= any(definition.name == "__getattr__" and not definition.owner for definition in definitions)
-    return Declarations(tuple(definitions), frozenset(imports), has_every_name)
+    has_hook = any(found.name == "__getattr__" and not found.owner for found in definitions)
+    hooked = _hooked_names(tree)
+    return Declarations(
+        tuple(definitions),
+        frozenset(imports),
+        has_every_name=bool(_DYNAMIC_NAMES.search(content)),
+        has_unknown_exports=has_hook and not hooked,
+        wildcards=frozenset(source.module for source in imports if source.name == "*"),
+        implicit=frozenset(hooked),
+    )
+
+
+def _hooked_names(tree: ast.Module) -> set[str]:
+    """The names that the module's ``__getattr__`` supplies. Empty unless it lists them all."""
+    names = set[str]()
+    for hook in tree.body:
+        if not isinstance(hook, ast.FunctionDef) or hook.name != "__getattr__":
+            continue
+        if not isinstance(hook.body[-1], ast.Raise):
+            return set()
+        waiting = [*hook.body]
+        while waiting:
+            statement = waiting.pop()
+            if isinstance(statement, ast.If) and (listed := _compared_strings(statement.test)):
+                names.update(listed)
+                waiting += statement.orelse
+            elif not isinstance(statement, _Imports | ast.Expr | ast.Raise):
+                return set()
+    return names
+
+
+def _compared_strings(test: ast.expr) -> list[str]:
+    """The strings in ``name == "a"`` or ``name in ("a", "b")``."""
+    match test:
+        case ast.Compare(left=ast.Name(), ops=[ast.Eq() | ast.In()], comparators=[right]):
+            entries = getattr(right, "elts", [right])
+            if all(isinstance(entry, ast.Constant) for entry in entries):
+                return [str(ast.literal_eval(entry)) for entry in entries]
+    return []
 
 
 def _statements(tree: ast.Module) -> Iterator[ast.AST]:
@@ -66,7 +103,9 @@ def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[b
     for node, statement in _in_scope(scope):
         if isinstance(node, _Imports):
             for alias in node.names:
-                yield _definition(_imported(node, alias).alias, alias, node, owner, lines)._replace(is_import=True)
+                source = _imported(node, alias)
+                found = _definition(source.alias, alias, node, owner, lines)
+                yield found._replace(is_import=True, source=source)
         elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
             is_single = not owner and isinstance(statement, ast.Assign | ast.AnnAssign)
             found = _definition(node.id, node, statement, owner, lines)
@@ -104,8 +143,8 @@ def _definition(
 ) -> Definition:
     row = node.lineno - 1
     line = lines[row] if row < len(lines) else b""
-    word = re.search(rb"(?<!\w)%s(?!\w)" % re.escape(name.encode()), line[node.col_offset :])
-    column = node.col_offset + (word.start() if word else 0)
+    words = _WORD.finditer(line, node.col_offset)
+    column = next((word.start() for word in words if word[0] == name.encode()), node.col_offset)
     rows = range(statement.lineno - 1, statement.end_lineno or statement.lineno)
     return Definition(name, row, column, rows, owner, is_importable=not owner)
 
@@ -133,14 +172,15 @@ def _signature(node: _Function | ast.ClassDef, owner: str) -> Signature | None:
 
 def _imported(statement: _Imports, alias: ast.alias) -> Import:
     if isinstance(statement, ast.ImportFrom):
-        return Import(alias.asname or alias.name, _origin(statement), alias.name)
+        return Import(alias.asname or alias.name, origin(statement), alias.name)
     if alias.asname:
         return Import(alias.asname, alias.name)
     package = alias.name.partition(".")[0]
     return Import(package, package)
 
 
-def _origin(statement: ast.ImportFrom) -> str:
+def origin(statement: ast.ImportFrom) -> str:
+    """The module of the statement, with its leading dots."""
     return "." * statement.level + (statement.module or "")
 
 
@@ -175,7 +215,9 @@ def uses(tree: ast.Module, names: Collection[str]) -> list[Use]:
         node, scope = waiting.pop()
         if isinstance(node, ast.Call):
             calls[node.func] = _call(node)
-        found += [use._replace(call=calls.get(node)) for use in _uses_at(node, scope) if use.name in names]
+        for use in _uses_at(node, scope):
+            if use.name in names or use.word in names:
+                found.append(use._replace(call=calls.get(node)))
         if isinstance(node, _LocalScope) and not scope.is_function:
             scope = _Scope(scope.outer, _local_bindings(node), is_function=True)
         elif isinstance(node, ast.ClassDef) and not scope.is_function:
@@ -233,7 +275,7 @@ def _uses_at(node: ast.AST, scope: _Scope) -> Iterator[Use]:
             for alias in node.names:
                 yield Use(alias.name.rpartition(".")[2], alias.lineno - 1, Form.LOADED, alias.name)
         case ast.ImportFrom():
-            module = _origin(node)
+            module = origin(node)
             yield Use(module.rpartition(".")[2], node.lineno - 1, Form.LOADED, module)
             for alias in node.names:
                 yield Use(alias.name, alias.lineno - 1, Form.IMPORTED, module)

@@ -9,9 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from tree_sitter import Node
-
 from synapse_git.languages import tree_source
+from synapse_git.languages.tree_nodes import Node
 
 _TEMPLATE_START = re.compile(rb"r?[ft]", re.IGNORECASE)
 _GENERIC_START = re.compile(rb"^[ \t]*(?:class|def|async +def|type) +\w+(?=\[)", re.MULTILINE)
@@ -74,13 +73,13 @@ def _type_parameters(content: bytes) -> Iterator[slice]:
 
 def _replacement(node: Node) -> bytes | None:
     """What Python 3.11 reads in place of ``node``. None if it can stay."""
-    if node.has_error:
+    if node.raw.has_error:
         return None
     match node.type:
-        case "string" if _TEMPLATE_START.match(node.text or b""):
+        case "string" if _TEMPLATE_START.match(node.text):
             return b'f"""' + b"\n" * (len(tree_source.rows_of(node)) - 1) + b'"""'
         case "type_alias_statement":
-            return _ALIAS_KEYWORD.sub(b"", node.text or b"")
+            return _ALIAS_KEYWORD.sub(b"", node.text)
         case "," if node.parent and node.parent.type == "except_clause":
             return b"|"
     return None

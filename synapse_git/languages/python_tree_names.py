@@ -5,10 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from tree_sitter import Node
-
 from synapse_git.languages.source import Mention, Role
 from synapse_git.languages.tree_names import ancestors, is_field, text_of
+from synapse_git.languages.tree_nodes import Node
 
 # The field of these nodes that gets a value.
 _TARGET_FIELDS = {
@@ -61,7 +60,7 @@ def _imported(node: Node, parent: Node, statement: Node) -> Iterator[Mention]:
         yield Mention(name, Role.BINDS, row)
     origin = statement.child_by_field_name("module_name")
     if origin and origin.end_byte < node.start_byte:
-        yield Mention(name, Role.IMPORTS, row, text_of(origin).rpartition(".")[2])
+        yield Mention(name, Role.IMPORTS, row, text_of(origin).rpartition(".")[2], text_of(origin))
 
 
 def _member(node: Node, access: Node) -> Iterator[Mention]:
@@ -89,7 +88,7 @@ def _parameter_list(node: Node) -> Node | None:
     for parent in ancestors(node):
         if parent.type in _PARAMETER_LISTS:
             return parent
-        if not _PARAMETER_PART.fullmatch(parent.type) or node.prev_named_sibling:
+        if not _PARAMETER_PART.fullmatch(parent.type) or node is not parent.named_children[0]:
             break
     return None
 
@@ -106,7 +105,7 @@ def _is_capture(parent: Node) -> bool:
     """Does a pattern of ``case`` bind the name directly below ``parent``?"""
     around = parent.parent.type if parent.parent else ""
     if parent.type == "dotted_name":
-        return parent.child_count == 1 and around != "class_pattern"
+        return parent.raw.child_count == 1 and around != "class_pattern"
     return parent.type == "splat_pattern" or (parent.type == "as_pattern" and around == "case_pattern")
 
 

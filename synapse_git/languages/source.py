@@ -48,10 +48,13 @@ class Role(Enum):
 
 
 class Mention(NamedTuple):
+    """``specifier``: the whole path of the module, as an import spells it."""
+
     name: str
     role: Role
     row: int
     module: str = ""
+    specifier: str = ""
 
 
 class Source(Protocol):

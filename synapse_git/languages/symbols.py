@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from enum import Enum, auto
+from functools import cached_property
 from typing import NamedTuple
 
 
@@ -39,6 +42,8 @@ class Definition(NamedTuple):
     ``identity``: equal for two definitions that cannot both stay; '' if it may be repeated.
     ``may_be_copied``: it does no harm if the very same statement is there twice.
     ``bases``: what gives a type further members, such as base classes. For a member of Rust, the trait it implements.
+    ``source``: what an import or a re-export stands for. Its module is '' for a name of the same file.
+    ``is_export_only``: the file's own code cannot use it, as with ``exports.total = 1``.
     """
 
     name: str
@@ -52,6 +57,13 @@ class Definition(NamedTuple):
     signature: Signature | None = None
     bases: tuple[str, ...] = ()
     may_be_copied: bool = False
+    source: Import | None = None
+    is_export_only: bool = False
+
+    @property
+    def binding(self) -> object:
+        """Equal in two versions of a file while it offers the same name to the same code."""
+        return self.owner, self.name, self.source, self.is_importable, self.is_export_only
 
 
 class Import(NamedTuple):
@@ -62,10 +74,13 @@ class Import(NamedTuple):
     name: str = ""
 
 
-class Declarations(NamedTuple):
-    """``has_every_name``: a wildcard or a hook may supply any name. ``has_unknown_exports``: only to importers.
+@dataclass(frozen=True)
+class Declarations:
+    """``has_every_name``: code may bind any name at run time. ``has_unknown_exports``: only to importers.
 
-    ``package``: the name of a Go package. ``is_conditional``: the file has a build tag.
+    ``package``: the name of a Go or Java package. ``is_conditional``: the file has a build tag.
+    ``wildcards``: the modules whose names it all imports, or in JavaScript exports.
+    ``implicit``: the names that a macro, a hook or the module system may supply.
     """
 
     definitions: tuple[Definition, ...]
@@ -74,22 +89,52 @@ class Declarations(NamedTuple):
     has_unknown_exports: bool = False
     package: str = ""
     is_conditional: bool = False
+    wildcards: frozenset[str] = frozenset()
+    implicit: frozenset[str] = frozenset()
+
+    def named(self, name: str) -> Sequence[Definition]:
+        return self._by_name.get(name, ())
+
+    def around(self, row: int) -> Sequence[Definition]:
+        """The definitions whose statement has this row, except imports."""
+        return self._by_row.get(row, ())
 
     @property
     def has_every_member(self) -> bool:
         """Can a class of Python in this file supply any attribute?"""
-        return any(definition.name == "__getattr__" for definition in self.definitions)
+        return any(definition.owner for definition in self.named("__getattr__"))
+
+    def bases(self, name: str) -> set[str]:
+        """The direct and indirect bases of a type, as far as this file shows them."""
+        waiting, found = [name], set[str]()
+        while waiting:
+            for definition in self.named(waiting.pop()):
+                waiting += set(definition.bases) - found
+                found.update(definition.bases)
+        return found
 
     def foreign_bases(self, name: str) -> set[str]:
-        """The direct and indirect bases of a type that this file does not define."""
-        bases = {one.name: one.bases for one in self.definitions if not one.is_import and not one.owner}
-        waiting = [base for one in self.definitions if one.name == name for base in one.bases]
-        found = set[str]()
-        while waiting:
-            if (base := waiting.pop()) not in found:
-                found.add(base)
-                waiting += bases.get(base, ())
-        return found - (bases.keys() - {name})
+        """Those of `bases` that this file does not define."""
+        return {base for base in self.bases(name) if base == name or not self._defines(base)}
+
+    def _defines(self, name: str) -> bool:
+        return any(not found.is_import and not found.owner for found in self.named(name))
+
+    @cached_property
+    def _by_name(self) -> Mapping[str, Sequence[Definition]]:
+        index: dict[str, list[Definition]] = {}
+        for definition in self.definitions:
+            index.setdefault(definition.name, []).append(definition)
+        return index
+
+    @cached_property
+    def _by_row(self) -> Mapping[int, Sequence[Definition]]:
+        index: dict[int, list[Definition]] = {}
+        for definition in self.definitions:
+            if not definition.is_import:
+                for row in definition.rows:
+                    index.setdefault(row, []).append(definition)
+        return index
 
 
 class Form(Enum):
@@ -117,3 +162,10 @@ class Use(NamedTuple):
     module: str = ""
     through: Import | None = None
     call: Call | None = None
+
+    @property
+    def word(self) -> str:
+        """The name as it is written there, which may be an alias."""
+        if self.form is Form.PLAIN and self.through:
+            return self.through.alias
+        return self.name

@@ -5,11 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from tree_sitter import Node
-
 from synapse_git.languages import tree_imports
-from synapse_git.languages.symbols import Declarations, Definition
-from synapse_git.languages.tree_names import ancestors, text_of
+from synapse_git.languages.symbols import Declarations, Definition, Import
+from synapse_git.languages.tree_names import ancestors, is_import, source_of, text_of
+from synapse_git.languages.tree_nodes import Node
 
 _TYPES = re.compile(
     r"((abstract_)?class|interface|enum|record|annotation_type|type_alias)_declaration|type_(spec|alias)|"
@@ -32,35 +31,47 @@ _HERITAGE = frozenset({"class_heritage", "superclass", "super_interfaces", "exte
 _BASE_LISTS = frozenset({"extends_clause", "implements_clause", "type_list"})
 _MODULE_EXPORTS = ("exports", "module.exports")
 _BUILD_TAG = re.compile(rb"^//(go:build| \+build) ", re.MULTILINE)
+_COMMON_JS = re.compile(rb"\bmodule\.exports\b|\bexports\.\w")
 _EXPORTS_OTHERWISE = re.compile(rb"\bexports\s*[\[,)]|\bexport\s*=")
 
 
 def read(root: Node, family: str) -> Declarations:
     """``family``: as `parsers.family` names it."""
     definitions, imports = list[Definition](), tree_imports.Imports()
-    content = root.text or b""
+    content = root.text
     has_unknown_exports = family == "JavaScript" and bool(_EXPORTS_OTHERWISE.search(content))
-    package = ""
+    package, implicit = "", set[str]()
+    if family == "JavaScript" and _COMMON_JS.search(content):
+        implicit.add("default")
     waiting = [(child, "", True) for child in root.named_children]
     while waiting:
         node, owner, is_top = waiting.pop()
-        if node.type == "package_clause":
-            package = text_of(node.named_children[0])
+        if node.type in ("package_clause", "package_declaration"):
+            package = text_of(node.named_children[-1])
+        elif node.type == "macro_invocation":  # it may define any name among its arguments
+            implicit.update(re.findall(r"\w+", text_of(node.children[-1])))
         elif node.type == "assignment_expression":
             definitions += _assigned(node)
             has_unknown_exports |= _replaces_exports(node)
             waiting += [(value, owner, False) for value in node.children_by_field_name("right")]
         elif not _CLOSED.fullmatch(node.type):
             imports.read(node)
+            if node.type == "macro_definition":  # its scope does not follow the modules
+                implicit.update(map(text_of, node.children_by_field_name("name")))
             definitions += _defined(node, _receiver(node) or owner, family, is_top=is_top)
             is_top = is_top and node.type not in ("mod_item", "ambient_declaration") and not _has_cfg(node)
-            waiting += [(child, _owner_below(node) or owner, is_top) for child in node.named_children]
-    if family == "JavaScript":
-        for alias in imports.aliases:
-            definitions.append(_definition(alias, alias)._replace(is_import=True, identity=f".{text_of(alias)}"))
-    is_conditional = family == "Go" and bool(_BUILD_TAG.search(content))
-    found = frozenset(imports.found)
-    return Declarations(tuple(definitions), found, imports.has_wildcard, has_unknown_exports, package, is_conditional)
+            owner = _owner_below(node) or owner
+            waiting += [(child, owner, is_top) for child in node.named_children if child.raw.child_count]
+    definitions += [_imported(place, source, family) for place, source in imports.bound]
+    return Declarations(
+        tuple(definitions),
+        frozenset(imports.found),
+        has_unknown_exports=has_unknown_exports,
+        package=package,
+        is_conditional=family == "Go" and bool(_BUILD_TAG.search(content)),
+        wildcards=frozenset(imports.wildcards),
+        implicit=frozenset(implicit),
+    )
 
 
 def _definition(name: Node, statement: Node, owner: str = "") -> Definition:
@@ -69,10 +80,16 @@ def _definition(name: Node, statement: Node, owner: str = "") -> Definition:
 
 
 def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[Definition]:
-    if node.type in ("export_specifier", "namespace_export"):
-        yield _definition(node.named_children[-1], node)._replace(is_importable=True)
-    if node.type == "use_declaration" and is_top and not _has_cfg(node):
-        yield from _used(node)
+    if node.type == "export_specifier":
+        name, alias = node.child_by_field_name("name") or node, node.children[-1]
+        source = Import(text_of(alias), source_of(node), text_of(name))
+        yield _export(alias, node)._replace(source=source)
+    elif node.type == "namespace_export":
+        yield _export(node.children[-1], node)
+    elif node.type == "export_statement":
+        yield from (_export(child, node) for child in node.children if child.type == "default")
+    elif node.type == "import_alias":
+        yield _definition(node.named_children[0], node)._replace(is_importable=_is_exported(node))
     if not (_TYPES.fullmatch(node.type) or _VALUES.fullmatch(node.type)):
         return
     is_importable = not owner and _is_exported(node)
@@ -80,17 +97,24 @@ def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[D
         for name in _identifiers(field):
             found = _definition(name, node, owner)._replace(bases=tuple(_bases(node)))
             identity = _identity(node, found, family) if is_top and not _has_cfg(node) else ""
-            is_import = tree_imports.is_required(node)
-            yield found._replace(is_importable=is_importable, is_import=is_import, identity=identity)
+            is_required = tree_imports.is_required(node)
+            yield found._replace(is_importable=is_importable, is_import=is_required, identity=identity)
 
 
-def _used(declaration: Node) -> Iterator[Definition]:
-    """The names that a ``use`` of Rust binds. Different paths may end in one name, such as a trait and a macro."""
-    for path, alias in tree_imports.paths(declaration):
-        name = alias or text_of(path[-1])
-        if name != "*":
-            identity = f"use {'::'.join(map(text_of, path))} as {name}"
-            yield _definition(path[-1], declaration)._replace(name=name, is_import=True, identity=identity)
+def _export(name: Node, statement: Node) -> Definition:
+    return _definition(name, statement)._replace(is_importable=True, is_export_only=True)
+
+
+def _imported(place: Node, source: Import, family: str) -> Definition:
+    statement = place.enclosing(is_import) or place
+    is_top = not place.enclosing(tree_imports.is_inline_module) and not _has_cfg(statement)
+    identity = ""
+    if family == "JavaScript":
+        identity = f".{source.alias}"
+    elif family == "Rust" and is_top:  # two paths may end in one name, such as a trait and a macro
+        identity = f"use {source.module}.{source.name} as {source.alias}"
+    found = _definition(place, place)
+    return found._replace(name=source.alias, is_import=True, identity=identity, source=source)
 
 
 def _bases(node: Node) -> Iterator[str]:
@@ -115,7 +139,7 @@ def _bases(node: Node) -> Iterator[str]:
 def _uses_lombok(declaration: Node) -> bool:
     """It generates the members of a class of Java, such as getters."""
     root = [*ancestors(declaration)][-1]
-    return b"lombok." in (root.text or b"")
+    return b"lombok." in root.text
 
 
 def _embedded(spec: Node) -> Iterator[Node]:
@@ -159,11 +183,11 @@ def _identity(node: Node, definition: Definition, family: str) -> str:
 
 def _has_cfg(node: Node) -> bool:
     """Is it an item of Rust that is compiled only under a condition?"""
-    above = node.prev_named_sibling if node.type.endswith(("_item", "use_declaration")) else None
+    above = node.prev_sibling if node.type.endswith(("_item", "use_declaration")) else None
     while above and above.type in ("attribute_item", "line_comment", "block_comment"):
         if text_of(above).startswith("#[cfg"):
             return True
-        above = above.prev_named_sibling
+        above = above.prev_sibling
     return False
 
 
@@ -206,10 +230,10 @@ def _assigned(assignment: Node) -> Iterator[Definition]:
         for entry in value.named_children if value.type == "object" else ():
             key = entry.child_by_field_name("key") or entry.child_by_field_name("name") or entry
             if key.type.endswith("identifier"):
-                yield _definition(key, entry)._replace(is_importable=True)
+                yield _export(key, entry)
     elif (holder := target.child_by_field_name("object")) and (name := target.child_by_field_name("property")):
         if text_of(holder) in _MODULE_EXPORTS:
-            yield _definition(name, assignment)._replace(is_importable=True)
+            yield _export(name, assignment)
         else:
             yield _definition(name, assignment, _type_name(holder))
 

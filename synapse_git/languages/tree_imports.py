@@ -5,29 +5,28 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from tree_sitter import Node
-
 from synapse_git.languages.symbols import Import
-from synapse_git.languages.tree_names import text_of
+from synapse_git.languages.tree_names import required, text_of, unquoted
+from synapse_git.languages.tree_nodes import Node
 
-# Such a wildcard of Rust brings in only the project's own names.
-_OWN_WILDCARD = re.compile(r"(crate|self|super)\b|[A-Z]")
+# By convention, the name of a Go package lacks these parts of its path.
+_GO_AFFIXES = re.compile(r"[./]v\d+$|(?<=/)go-|[-.]go$")
 
 
 class Imports:
-    """Collects what `read` is given. ``aliases``: the names that JavaScript's import statements bind."""
+    """Collects what `read` is given. ``bound``: where an import statement binds each name."""
 
     def __init__(self) -> None:
         self.found = set[Import]()
-        self.aliases: list[Node] = []
-        self.has_wildcard = False
+        self.bound: list[tuple[Node, Import]] = []
+        self.wildcards = set[str]()
 
     def read(self, node: Node) -> None:
         match node.type:
             case "import_statement":
                 self._read_javascript(node)
-            case "export_statement":
-                self.has_wildcard |= any(child.type == "*" for child in node.children)
+            case "export_statement" if any(child.type == "*" for child in node.children):
+                self.wildcards.add(unquoted(node.child_by_field_name("source")))
             case "variable_declarator":
                 self._read_require(node)
             case "import_spec":
@@ -37,21 +36,24 @@ class Imports:
 
     def _read_javascript(self, statement: Node) -> None:
         module = unquoted(statement.child_by_field_name("source"))
-        waiting = [child for child in statement.named_children if child.type == "import_clause"]
+        waiting = [child for child in statement.named_children if child.type.endswith("_clause")]
         while waiting:
             node = waiting.pop()
             if node.type == "import_specifier":
                 self._bind(node.named_children[-1], module, text_of(node.named_children[0]))
             elif node.type == "namespace_import":
                 self._bind(node.named_children[-1], module, "")
+            elif node.type == "import_require_clause":
+                self._bind(node.children[0], unquoted(node.child_by_field_name("source")), "")
             elif node.type == "identifier":
                 self._bind(node, module, "default")
             else:
                 waiting += node.named_children
 
-    def _bind(self, alias: Node, module: str, name: str) -> None:
-        self.aliases.append(alias)
-        self.found.add(Import(text_of(alias), module, name))
+    def _bind(self, place: Node, module: str, name: str, alias: str = "") -> None:
+        source = Import(alias or text_of(place), module, name)
+        self.bound.append((place, source))
+        self.found.add(source)
 
     def _read_require(self, declarator: Node) -> None:
         module, target = required(declarator.child_by_field_name("value")), declarator.child_by_field_name("name")
@@ -65,18 +67,26 @@ class Imports:
 
     def _read_go(self, spec: Node) -> None:
         module, alias = unquoted(spec.child_by_field_name("path")), spec.child_by_field_name("name")
-        name = text_of(alias) if alias else re.sub(r"/v\d+$", "", module).rpartition("/")[2]
-        self.has_wildcard |= name == "."
-        self.found.add(Import(name, module))
+        name = text_of(alias) if alias else _GO_AFFIXES.sub("", module).rpartition("/")[2]
+        if name == ".":
+            self.wildcards.add(module)
+        elif name != "_":
+            self._bind(spec, module, "", name)
 
     def _read_paths(self, declaration: Node) -> None:
         for path, alias in paths(declaration):
             *module, name = map(text_of, path)
-            if name == "*":
-                is_own = declaration.type == "use_declaration" and module and _OWN_WILDCARD.match(module[0])
-                self.has_wildcard |= not is_own
-            else:
-                self.found.add(Import(alias or name, ".".join(module), name))
+            if module[:1] == ["super"] and declaration.enclosing(is_inline_module):
+                module[0] = "self"
+            is_enum = declaration.type == "use_declaration" and module and module[-1][0].isupper()
+            if name != "*":
+                self._bind(path[-1], ".".join(module), name, alias)
+            elif not is_enum:
+                self.wildcards.add(".".join(module))
+
+
+def is_inline_module(node: Node) -> bool:
+    return node.type == "mod_item"
 
 
 def paths(declaration: Node) -> Iterator[tuple[list[Node], str]]:
@@ -113,17 +123,5 @@ def _segments(node: Node | None) -> list[Node]:
     return [node] if node and is_segment else []
 
 
-def required(call: Node | None) -> str:
-    """The path in ``require(PATH)`` or ``import(PATH)``; '' for any other node."""
-    if call is None or call.type != "call_expression" or text_of(call.children[0]) not in ("require", "import"):
-        return ""
-    arguments = call.children[-1].named_children
-    return unquoted(arguments[0]) if arguments and arguments[0].type == "string" else ""
-
-
 def is_required(declarator: Node) -> bool:
     return bool(required(declarator.child_by_field_name("value")))
-
-
-def unquoted(string: Node | None) -> str:
-    return text_of(string)[1:-1] if string else ""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-
-from tree_sitter import Node
+from itertools import islice
 
 from synapse_git.languages.source import Mention, Role
+from synapse_git.languages.tree_nodes import Node
 
 # The field `name` of these nodes defines something.
 _DECLARATION = re.compile(
@@ -35,8 +35,6 @@ _MEMBER_FIELDS = {
     **dict.fromkeys(("scoped_identifier", "scoped_type_identifier", "qualified_type", "method_invocation"), "name"),
 }
 _IMPORTS = frozenset({"import_statement", "import_declaration", "use_declaration"})
-# An import that begins like this names a file of the project, by a relative path or by a usual alias of its root.
-_PROJECT_PATHS = (".", "@/", "~/", "#", "$lib/")
 _LOCAL_SCOPE = re.compile(r"block|statement_block|constructor_body|.*parameters|parameter_list")
 
 
@@ -44,11 +42,11 @@ def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Menti
     """``node``: the smallest one around a word. ``module_name``: gives the name of the module at a path."""
     text, row = text_of(node), node.start_point[0]
     if "string" in node.type:
-        yield from _in_string(node, module_name(text.strip('"')), row)
+        yield from _in_string(node, module_name(text.strip('"').removesuffix(".go")), row)
     elif node.type.endswith(("identifier", "identifier_pattern")) and node.parent:
         imported_from = source_of(node)
         if imported_from:
-            yield from _imported(node, node.parent, module_name(imported_from))
+            yield from _imported(node, node.parent, module_name(imported_from), imported_from)
         else:
             yield from (Mention(text, role, row) for role in _roles(node, node.parent))
         if _is_exported(node, node.parent):
@@ -56,7 +54,7 @@ def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Menti
 
 
 def _roles(node: Node, parent: Node) -> list[Role]:
-    if any(ancestor.type in _IMPORTS for ancestor in ancestors(node)):  # a path, as in Rust and Java
+    if node.enclosing(is_import):  # a path, as in Rust and Java
         is_last = node.next_sibling is None or node.next_sibling.type not in (".", "::", "as")
         return [Role.LOADS, Role.REACHES, Role.BINDS] if is_last else [Role.LOADS, Role.REACHES]
     if is_field(node, parent, "name") and _DECLARATION.fullmatch(parent.type):
@@ -80,12 +78,20 @@ def _is_exported(node: Node, parent: Node) -> bool:
         return node.next_named_sibling is None
     if _is_local(node):
         return False
-    for ancestor in ancestors(node):
-        if ancestor.type == "export_statement":
-            return is_field(node, parent, "name")
-        if ancestor.type == "assignment_expression":
-            return text_of(ancestor).startswith(("module.exports", "exports."))
-    return False
+    statement = node.enclosing(_may_export)
+    if statement is None:
+        return False
+    if statement.type == "export_statement":
+        return is_field(node, parent, "name")
+    return text_of(statement.children[0]).startswith(("module.exports", "exports."))
+
+
+def _may_export(node: Node) -> bool:
+    return node.type in ("export_statement", "assignment_expression")
+
+
+def is_import(node: Node) -> bool:
+    return node.type in _IMPORTS
 
 
 def _defining_roles(node: Node, declaration: Node) -> list[Role]:
@@ -118,44 +124,74 @@ def _is_new_variable(node: Node, parent: Node) -> bool:
     return is_field(node, parent, _BINDING_FIELDS.get(parent.type, ""))
 
 
-def _imported(node: Node, parent: Node, module: str) -> Iterator[Mention]:
+def _imported(node: Node, parent: Node, module: str, specifier: str) -> Iterator[Mention]:
     """A name in an import of JavaScript."""
     name, row = text_of(node), node.start_point[0]
     is_named = parent.type in ("import_specifier", "export_specifier") and is_field(node, parent, "name")
     is_key = node.type == "shorthand_property_identifier_pattern" or is_field(node, parent, "key")
     if is_named or is_key:
-        yield Mention(name, Role.IMPORTS, row, module)
+        yield Mention(name, Role.IMPORTS, row, module, specifier)
     if node.next_named_sibling is None or parent.type in ("object_pattern", "import_clause"):  # it has no alias
         yield Mention(name, Role.BINDS, row)
 
 
 def source_of(node: Node) -> str:
     """The path from which a name of JavaScript is imported, or taken out of a ``require``. '' if it is not."""
-    for ancestor in ancestors(node):
-        source = ancestor.child_by_field_name("source")
-        if ancestor.type == "object_pattern" and ancestor.parent:
-            source = _required(ancestor.parent.child_by_field_name("value"))
-        if source:
-            return text_of(source).strip("\"'")
-    return ""
+    statement = node.enclosing(_has_source)
+    return _source(statement) if statement else ""
 
 
-def _required(call: Node | None) -> Node | None:
-    arguments = call.child_by_field_name("arguments") if call and text_of(call).startswith("require(") else None
-    return arguments.named_child(0) if arguments and arguments.named_child_count else None
+def _has_source(node: Node) -> bool:
+    return bool(_source(node))
+
+
+def _source(node: Node) -> str:
+    if node.type == "object_pattern" and node.parent:
+        return required(node.parent.child_by_field_name("value"))
+    return unquoted(node.child_by_field_name("source"))
+
+
+def required(call: Node | None) -> str:
+    """The path in ``require(PATH)`` or ``import(PATH)``; '' for any other node."""
+    if call and call.type == "await_expression":
+        call = call.children[-1]
+    if call is None or call.type != "call_expression":
+        return ""
+    function, arguments = call.children[0], call.children[-1].named_children
+    if function.type not in ("identifier", "import") or text_of(function) not in ("require", "import"):
+        return ""
+    return unquoted(arguments[0]) if arguments and arguments[0].type == "string" else ""
+
+
+def loaded_by(fragment: Node) -> str:
+    """The path of an import of JavaScript or Go, if ``fragment`` is the text of its string."""
+    string = fragment.parent
+    statement = string.parent if string else None
+    if string is None or statement is None:
+        return ""
+    if statement.type == "import_spec" or is_field(string, statement, "source"):
+        return unquoted(string)
+    return required(statement.parent)
+
+
+def unquoted(string: Node | None) -> str:
+    return text_of(string)[1:-1] if string else ""
 
 
 def _in_string(node: Node, name: str, row: int) -> Iterator[Mention]:
-    for ancestor in [*ancestors(node)][:3]:
+    for ancestor in islice(ancestors(node), 2):
         if ancestor.type == "import_spec" and ancestor.child_by_field_name("name") is None:  # a package of Go
             yield Mention(name, Role.BINDS, row)
-        is_import = ancestor.child_by_field_name("source") or text_of(ancestor).startswith(("require(", "import("))
-        if is_import and text_of(node).startswith(_PROJECT_PATHS):
-            yield Mention(name, Role.LOADS, row)
+    if specifier := loaded_by(node):
+        yield Mention(name, Role.LOADS, row, specifier=specifier)
 
 
 def _is_local(node: Node) -> bool:
-    return any(_LOCAL_SCOPE.fullmatch(ancestor.type) for ancestor in ancestors(node))
+    return node.enclosing(_is_local_scope) is not None
+
+
+def _is_local_scope(node: Node) -> bool:
+    return bool(_LOCAL_SCOPE.fullmatch(node.type))
 
 
 def is_field(node: Node, parent: Node, field: str) -> bool:
@@ -169,4 +205,4 @@ def ancestors(node: Node) -> Iterator[Node]:
 
 
 def text_of(node: Node) -> str:
-    return (node.text or b"").decode(errors="replace")
+    return node.text.decode(errors="replace")

@@ -6,13 +6,15 @@ import importlib
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, cached_property
+from itertools import accumulate
 
-from tree_sitter import Language, Node, Parser
+from tree_sitter import Language, Parser
 
 from synapse_git.history.lines.line_matching import indentation
 from synapse_git.languages import tree_declarations, tree_names, tree_uses
 from synapse_git.languages.source import Anchor, Mention
 from synapse_git.languages.symbols import Declarations, Use
+from synapse_git.languages.tree_nodes import Node
 
 _GRAMMARS = {
     "JavaScript": ("tree_sitter_javascript", "language"),
@@ -42,15 +44,28 @@ def _language(name: str) -> Language:
 
 def parse(language: str, content: bytes) -> Node:
     """The root of the tree. What does not parse becomes an error node, and the rest is read as usual."""
+    if language in ("TypeScript", "TSX"):  # the grammar lacks this form
+        content = content.replace(b"export type *", b"export      *")
     # Go's grammar wants a line end after the last declaration.
-    return Parser(_language(language)).parse(content + b"\n").root_node
+    return Node(Parser(_language(language)).parse(content + b"\n").root_node)
 
 
-def nodes_at(names: Collection[str], root: Node, content: bytes) -> Iterator[Node]:
-    """The smallest node around each occurrence of one of ``names``."""
-    for word in _WORD.finditer(content):
-        if word[0].decode(errors="replace") in names and (node := root.descendant_for_byte_range(*word.span())):
-            yield node
+class WordIndex:
+    """Finds the words of a text in its tree."""
+
+    def __init__(self, root: Node, content: bytes) -> None:
+        self._last = root
+        self._spans: dict[str, list[tuple[int, int]]] = {}
+        for word in _WORD.finditer(content):
+            self._spans.setdefault(word[0].decode(errors="replace"), []).append(word.span())
+
+    def find(self, names: Collection[str]) -> Iterator[tuple[str, Node]]:
+        """Each occurrence of one of ``names`` in order, with the smallest node around it."""
+        present = self._spans.keys() & names
+        occurrences = [(span, name) for name in present for span in self._spans[name]]
+        for span, name in sorted(occurrences):
+            self._last = self._last.walk_to(*span)
+            yield name, self._last
 
 
 def rows_of(node: Node) -> range:
@@ -65,10 +80,11 @@ class TreeSource:
         self._content = content
         self._module_name = module_name
         self._root = parse(language, content)
+        self._last_token = self._root
 
     @property
     def is_valid(self) -> bool:
-        return not self._root.has_error
+        return not self._root.raw.has_error
 
     @cached_property
     def errors(self) -> Sequence[range]:
@@ -76,8 +92,8 @@ class TreeSource:
         waiting = [] if self.is_valid else [self._root]
         while waiting:
             node = waiting.pop()
-            broken = [child for child in node.children if child.has_error and not child.is_missing]
-            if node.is_error or not broken:
+            broken = [child for child in node.children if child.raw.has_error and not child.raw.is_missing]
+            if node.raw.is_error or not broken:
                 found.append(rows_of(node))
             else:
                 waiting += broken
@@ -93,7 +109,7 @@ class TreeSource:
             node = node.parent
         if node.parent is None:
             return Anchor(-1)
-        if _is_list(node) or node.child_count == 0 or "comment" in node.type or "string" in node.type:
+        if _is_list(node) or not node.children or "comment" in node.type or "string" in node.type:
             return self._inside(node)
         if self._is_decorator(node.start_point[0]):  # the first line below its decorators
             return self._anchor_around(node)
@@ -101,7 +117,7 @@ class TreeSource:
         return Anchor(clauses[-1].start_point[0] if _is_statement(node) else row - 1, "continues")
 
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
-        for node in nodes_at(names, self._root, self._content):
+        for _, node in self._words.find(names):
             yield from tree_names.mentions_at(node, self._module_name)
 
     def declarations(self) -> Declarations | None:
@@ -110,8 +126,7 @@ class TreeSource:
     def uses(self, names: Collection[str]) -> Sequence[Use]:
         if self._declarations is None:
             return ()
-        reader = tree_uses.Uses(self._family, self._declarations, self._nodes_of)
-        return [use for name in sorted(names) for use in reader.of(name)]
+        return [*tree_uses.Uses(self._family, self._declarations, self._words.find).of(names)]
 
     @cached_property
     def _declarations(self) -> Declarations | None:
@@ -120,8 +135,13 @@ class TreeSource:
         except RecursionError:
             return None
 
-    def _nodes_of(self, name: str) -> list[Node]:
-        return [*nodes_at([name], self._root, self._content)]
+    @cached_property
+    def _words(self) -> WordIndex:
+        return WordIndex(self._root, self._content)
+
+    @cached_property
+    def _line_starts(self) -> list[int]:
+        return [0, *accumulate(len(line) + 1 for line in self._lines)]
 
     @cached_property
     def _lines(self) -> list[bytes]:
@@ -130,8 +150,9 @@ class TreeSource:
     def _first_token(self, row: int) -> Node | None:
         if row >= len(self._lines) or not self._lines[row].strip():
             return None
-        column = len(indentation(self._lines[row]))
-        return self._root.descendant_for_point_range((row, column), (row, column + 1))
+        start = self._line_starts[row] + len(indentation(self._lines[row]))
+        self._last_token = self._last_token.walk_to(start, start + 1)
+        return self._last_token
 
     def _is_decorator(self, row: int) -> bool:
         """Has the line nothing but a decorator, or its beginning? A ``case`` that falls through at once is like one."""

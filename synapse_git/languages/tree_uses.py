@@ -1,17 +1,16 @@
-"""The uses of one name in a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
+"""The uses of names in a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import cache
-
-from tree_sitter import Node
 
 from synapse_git.languages import builtin_names, tree_imports, tree_names
 from synapse_git.languages.source import Role
 from synapse_git.languages.symbols import Declarations, Form, Use
-from synapse_git.languages.tree_names import ancestors, is_field, text_of
+from synapse_git.languages.tree_names import is_field, text_of
+from synapse_git.languages.tree_nodes import Node
 
 # The fields with what stands before the dot, and with the member.
 _MEMBERS = {
@@ -33,44 +32,53 @@ _FUNCTION = re.compile(
 # The names in these nodes belong to the compiler or to a macro.
 _FOREIGN = frozenset({"attribute_item", "inner_attribute_item", "lifetime", "package_declaration", "macro_definition"})
 _PATH = re.compile(r"\w+(\.\w+)*")
+_MAX_HOLDER_BYTES = 500
+
+_Find = Callable[[Collection[str]], Iterable[tuple[str, Node]]]
 
 
 class Uses:
-    """``nodes_of``: gives the smallest node around each occurrence of a word."""
+    """``find``: gives each occurrence of some words, with the smallest node around it."""
 
-    def __init__(self, family: str, declared: Declarations, nodes_of: Callable[[str], Sequence[Node]]) -> None:
+    def __init__(self, family: str, declared: Declarations, find: _Find) -> None:
         self._family = family
         self._imports = {source.alias: source for source in sorted(declared.imports)}
         self._places = {(definition.row, definition.column) for definition in declared.definitions}
-        self._nodes_of = nodes_of
+        self._find = find
         self._binders = cache(self._find_binders)
+        self._paths = cache(_modules_in)
 
-    def of(self, name: str) -> Iterator[Use]:
-        for node in self._nodes_of(name):
-            above = [*ancestors(node)]
-            if not above or any(ancestor.type in _FOREIGN for ancestor in above):
+    def of(self, names: Collection[str]) -> Iterator[Use]:
+        for name, node in self._find(names):
+            row = node.start_point[0]
+            if node.parent is None or node.enclosing(_is_foreign):
                 continue
-            if node.type == "string_fragment":
-                yield from _loaded(name, node, above)
-            elif statement := next(
-                (one for one in above if one.type in ("use_declaration", "import_declaration")), None
-            ):
-                yield from _in_path(node, statement)
+            if "string" in node.type:
+                if module := tree_names.loaded_by(node):
+                    yield Use(name, row, Form.LOADED, module)
+            elif self._family != "JavaScript" and (statement := node.enclosing(tree_names.is_import)):
+                if module := self._paths(statement).get(node, ""):
+                    yield Use(name, row, Form.QUALIFIED, module)
+            elif node.parent.type == "import_clause":
+                yield Use("default", row, Form.IMPORTED, tree_names.source_of(node))
             elif node.type.endswith(("identifier", "identifier_pattern")):
-                yield from self._at(node, above[0])
+                yield from self._at(node, node.parent)
 
     def _at(self, node: Node, parent: Node) -> Iterator[Use]:
         name, row, roles = text_of(node), node.start_point[0], _roles(node)
         if Role.IMPORTS in roles:
             yield Use(name, row, Form.IMPORTED, tree_names.source_of(node))
         elif holder := _holder(node, parent):
-            if Role.OFFERS not in roles:
+            if Role.OFFERS not in roles and holder.end_byte - holder.start_byte < _MAX_HOLDER_BYTES:
                 yield from self._member(name, row, holder)
         elif (Role.USES in roles or parent.type == "method_invocation") and not self._is_local(node):
             source = self._imports.get(name)
-            if source and source.name != "default":
+            is_package = node.type == "package_identifier" and parent.type == "qualified_type"
+            if _is_label(node, parent) and not is_package:
+                return
+            if source:
                 yield Use(name, row, Form.PLAIN, source.module, source)
-            elif not source and not _is_label(node, parent) and name not in builtin_names.OF[self._family]:
+            elif name not in builtin_names.OF[self._family]:
                 yield Use(name, row, Form.PLAIN)
 
     def _member(self, name: str, row: int, holder: Node) -> Iterator[Use]:
@@ -81,7 +89,7 @@ class Uses:
             yield Use(name, row, Form.QUALIFIED, text)
         elif text in _SELF or text == _receiver(holder):
             yield Use(name, row, Form.OWN)
-        elif module := tree_imports.required(holder):
+        elif module := tree_names.required(holder):
             yield Use(name, row, Form.IMPORTED, module)
         elif not _PATH.fullmatch(text) or self._is_local(holder):
             return
@@ -95,32 +103,41 @@ class Uses:
 
     def _is_local(self, node: Node) -> bool:
         """Is the name bound anywhere in the outermost function around it?"""
-        functions = [ancestor for ancestor in ancestors(node) if _FUNCTION.fullmatch(ancestor.type)]
-        if not functions:
-            return False
-        return any(start in range(*functions[-1].byte_range) for start in self._binders(text_of(node)))
+        function = node.enclosing(_is_outermost_function)
+        return function is not None and function in self._binders(text_of(node))
 
-    def _find_binders(self, name: str) -> list[int]:
-        inner = [node for node in self._nodes_of(name) if tuple(node.start_point) not in self._places]
-        return [node.start_byte for node in inner if Role.BINDS in _roles(node)]
+    def _find_binders(self, name: str) -> set[Node | None]:
+        """The outermost functions that bind the name."""
+        functions = set()
+        for _, node in self._find([name]):
+            if tuple(node.start_point) not in self._places and Role.BINDS in _roles(node):
+                functions.add(node.enclosing(_is_outermost_function))
+        return functions
+
+
+def _is_function(node: Node) -> bool:
+    return bool(_FUNCTION.fullmatch(node.type))
+
+
+def _is_outermost_function(node: Node) -> bool:
+    return _is_function(node) and not node.enclosing(_is_function)
+
+
+def _is_foreign(node: Node) -> bool:
+    return node.type in _FOREIGN
 
 
 def _roles(node: Node) -> set[Role]:
     return {mention.role for mention in tree_names.mentions_at(node, str)}
 
 
-def _loaded(word: str, fragment: Node, above: Sequence[Node]) -> Iterator[Use]:
-    string, statement = above[0], above[1]
-    if is_field(string, statement, "source") or tree_imports.required(statement.parent):
-        yield Use(word, fragment.start_point[0], Form.LOADED, tree_imports.unquoted(string))
-
-
-def _in_path(node: Node, statement: Node) -> Iterator[Use]:
+def _modules_in(statement: Node) -> dict[Node, str]:
+    """For each segment in the paths of a ``use`` or an ``import``, the path before it."""
+    modules = {}
     for path, _ in tree_imports.paths(statement):
-        if node in path[1:]:
-            module = ".".join(map(text_of, path[: path.index(node)]))
-            yield Use(text_of(node), node.start_point[0], Form.QUALIFIED, module)
-            return
+        for index, segment in enumerate(path):
+            modules[segment] = ".".join(map(text_of, path[:index]))
+    return modules
 
 
 def _holder(node: Node, parent: Node) -> Node | None:
@@ -135,12 +152,12 @@ def _holder(node: Node, parent: Node) -> Node | None:
 
 def _receiver(node: Node) -> str:
     """What the enclosing method of Go calls its ``self``."""
-    for ancestor in ancestors(node):
-        receiver = ancestor.child_by_field_name("receiver")
-        if receiver and receiver.named_children:
-            name = receiver.named_children[0].child_by_field_name("name")
-            return text_of(name) if name else ""
-    return ""
+    method = node.enclosing(_is_outermost_function)
+    receiver = method.child_by_field_name("receiver") if method else None
+    if receiver is None or not receiver.named_children:
+        return ""
+    name = receiver.named_children[0].child_by_field_name("name")
+    return text_of(name) if name else ""
 
 
 def _is_label(node: Node, parent: Node) -> bool:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.merging import wording
-from synapse_git.merging.conflict import Break, Conflict
+from synapse_git.merging.conflict import Break, Conflict, LeftOut
 
 _SHOWN = 20
 _MAX_PARAMETERS_CHARACTERS = 200
@@ -62,6 +64,17 @@ def paragraph(conflict: Conflict, ours: str = "", theirs: str = "") -> list[str]
     if len(conflict.breaks) > _SHOWN:
         lines.append(f"  and {len(conflict.breaks) - _SHOWN} more: synapse-git conflicts --json")
     return lines
+
+
+def left_out(pairs: Sequence[LeftOut]) -> list[str]:
+    """A heading, a line for each pair that was not searched to the end, and advice."""
+    lines = ["Left out of the search for breaks"]
+    for pair in pairs[:_SHOWN]:
+        sides = f"{wording.name(pair.ours)} and {wording.name(pair.theirs)}"
+        lines.append(f"  {sides}, in {texts.few([*map(_shown, pair.paths)])}: {pair.why}")
+    if len(pairs) > _SHOWN:
+        lines.append(f"  and {len(pairs) - _SHOWN} more: synapse-git conflicts --json")
+    return [*lines, "  Run the tests when they are merged."]
 
 
 def advice(conflict: Conflict, directory: str = "") -> str:

@@ -151,3 +151,12 @@ class Gap(msgspec.Struct, frozen=True):
 
     side: Party
     why: str
+
+
+class LeftOut(msgspec.Struct, frozen=True):
+    """Two sides whose search for breaks was not finished. ``paths``: their changed code."""
+
+    ours: Party
+    theirs: Party
+    why: str
+    paths: tuple[WirePath, ...]

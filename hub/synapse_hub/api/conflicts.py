@@ -33,7 +33,13 @@ async def predicted(host: Host, services: Services, request: Request) -> Respons
     found = await in_own_thread(repository.all_conflicts)
     known = repository.findings.conflicts
     conflicts, breaks = [one for one in known if one.files], [one for one in known if one.breaks]
-    return responses.current(services.hub, {"conflicts": conflicts, "breaks": breaks, "fresh": found is not None})
+    document = {
+        "conflicts": conflicts,
+        "breaks": breaks,
+        "breaks_left_out": repository.findings.left_out,
+        "fresh": found is not None,
+    }
+    return responses.current(services.hub, document)
 
 
 async def outlines(services: Services, request: Request) -> Response:

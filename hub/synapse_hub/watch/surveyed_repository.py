@@ -13,7 +13,7 @@ from typing import NamedTuple, Protocol, TypeVar
 import msgspec
 
 from synapse_git.base.errors import CheckoutError, SynapseError
-from synapse_git.merging.conflict import Conflict
+from synapse_git.merging.conflict import Conflict, LeftOut
 from synapse_git.merging.outlines import outlining
 from synapse_git.merging.outlines.outline import Agent, Machine, Outline
 from synapse_git.merging.outlines.sides import Source
@@ -43,6 +43,7 @@ class Findings(NamedTuple):
     namespace: str = ""
     conflicts: Sequence[Conflict] = ()
     outlines: Sequence[Outline] = ()
+    left_out: Sequence[LeftOut] = ()
 
 
 class Surroundings(Protocol):
@@ -164,7 +165,7 @@ class SurveyedRepository:
             if state != self._published:
                 conflicts = self._dated([found for source in survey.own() for found in _all_of(survey, source)])
                 outlines = outlining.outlines(survey, agents) if namespace else ()
-                self._publish(Findings(namespace, conflicts, outlines))
+                self._publish(Findings(namespace, conflicts, outlines, (*survey.finder.left_out.values(),)))
                 self._published, self._changed_at = state, time.monotonic()
             elif time.monotonic() > self._changed_at + _IDLE_READER_S:
                 survey.close()

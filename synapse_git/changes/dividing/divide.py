@@ -28,7 +28,7 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Tie]:
         if cut.is_divided and not cut.is_earlier:
             ties += _in_one_file(work, cut)
     ties += _by_moves(cuts)
-    ties += names.ties(cuts)
+    ties += names.ties(work.tree, cuts)
     return sorted(dict.fromkeys(ties), key=lambda tie: (tie.path, tie.line, tie.detail))
 
 

@@ -1,16 +1,21 @@
-"""The result may not use a name whose definition it leaves out. Only the changed files are read. Pure."""
+"""The result may not use a name whose definition it leaves out."""
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cache, partial
+from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
 from synapse_git.languages.source import Mention, Role
+
+if TYPE_CHECKING:
+    from synapse_git.changes.dividing.imports import CutImports
 
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 # Here the files of a package see each other's names without an import.
@@ -22,6 +27,8 @@ _COMMON_MEMBERS = re.compile(
     "insert|items|join|keys|len|length|map|name|next|pop|push|put|read|remove|replace|set|size|slice|sort|split|strip|"
     "toString|update|value|values|write"
 )
+# Such an import is the project's own even if it is not resolved: a bundler may define the alias.
+_PROJECT_PATHS = (".", "@/", "~/", "#", "$lib/")
 _DEFINING = (Role.BINDS, Role.OFFERS)
 
 
@@ -33,14 +40,21 @@ class _Lost(NamedTuple):
     is_in_whole: bool
 
 
-def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
-    """``cuts``: all changed files."""
+def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Tie]:
+    """``cuts``: all changed files. Raises: CheckoutError."""
+    imports = cache(partial(_read_imports, tree, cuts))
     by_family = defaultdict[str, list[Cut]](list)
     for cut in cuts:
         by_family[parsers.family(cut.path)].append(cut)
     for family, members in by_family.items():
         if family:
-            yield from _Family(members, is_package_scoped=family in _PACKAGE_SCOPED).ties()
+            yield from _Family(members, imports, is_package_scoped=family in _PACKAGE_SCOPED).ties()
+
+
+def _read_imports(tree: WorkingTree, cuts: Sequence[Cut]) -> CutImports:
+    from synapse_git.changes.dividing.imports import CutImports
+
+    return CutImports(tree, cuts)
 
 
 def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
@@ -74,7 +88,8 @@ def _definitions(version: Version, words: set[str]) -> set[tuple[str, Role]]:
 class _Family:
     """The files of one language. Only those are parsed whose changed lines have a word in common."""
 
-    def __init__(self, cuts: Sequence[Cut], *, is_package_scoped: bool) -> None:
+    def __init__(self, cuts: Sequence[Cut], imports: Callable[[], CutImports], *, is_package_scoped: bool) -> None:
+        self._imports = imports
         self._cuts = cuts
         self._is_package_scoped = is_package_scoped
         self._dropped = {cut.path: _dropped_words(cut) for cut in cuts}
@@ -95,9 +110,10 @@ class _Family:
     def _first_tie(self, cut: Cut, uses: Iterable[Mention]) -> Tie | None:
         found: dict[tuple[Role, str], _Lost | None] = {}
         for use in sorted(uses, key=lambda use: use.row):
-            if (use.role, use.module) not in found:
-                found[use.role, use.module] = self._lost_definition(cut, use)
-            lost, index = found[use.role, use.module], cut.result.indexes[use.row]
+            key = use.role, use.specifier or use.module
+            if key not in found:
+                found[key] = self._lost_definition(cut, use)
+            lost, index = found[key], cut.result.indexes[use.row]
             # If the checkout has the use without the definition too, the division is not what breaks it.
             if lost and (lost.is_in_whole or cut.lines[index].removed_by):
                 return _tie(cut, index, use.name, lost)
@@ -112,7 +128,7 @@ class _Family:
             case Role.IMPORTS:
                 return self._lost_import(cut, use)
             case Role.LOADS:
-                return self._lost_module(use.name)
+                return self._lost_module(cut, use)
         return None
 
     def _lost_binding(self, cut: Cut, name: str) -> _Lost | None:
@@ -126,7 +142,17 @@ class _Family:
         return self._lost_member(name)
 
     def _lost_import(self, cut: Cut, use: Mention) -> _Lost | None:
-        """A package may pass on the names of all its files."""
+        suppliers = self._imports().suppliers(cut, use.specifier, use.name) if use.specifier else None
+        if suppliers is None:
+            return self._lost_by_file_name(cut, use)
+        for supplier in suppliers:
+            for roles in (_DEFINING, (Role.EXPORTS,), (Role.OFFERS,)):
+                if lost := self._lost_in([supplier], use.name, roles):
+                    return lost
+        return None
+
+    def _lost_by_file_name(self, cut: Cut, use: Mention) -> _Lost | None:
+        """Match an import that is not resolved by its last part, with a file or a directory."""
         others = [other for other in self._cuts if other is not cut]
         modules = [other for other in others if use.module in _module_names(other)]
         if lost := self._lost_in(modules, use.name, _DEFINING) or self._lost_in(modules, use.name, (Role.EXPORTS,)):
@@ -147,7 +173,7 @@ class _Family:
     def _lost_in(self, cuts: Sequence[Cut], name: str, roles: Sequence[Role]) -> _Lost | None:
         """A definition in one of ``cuts`` that is left out, unless one of their results still has the name."""
         for cut in cuts:
-            if _word_of(name) not in self._dropped[cut.path]:
+            if _word_of(name) not in self._dropped.get(cut.path, ()):
                 continue
             for version in (cut.whole, cut.base):
                 if definition := self._defines(version, name, roles):
@@ -159,7 +185,17 @@ class _Family:
                     return _Lost(cut, index, version is cut.whole)
         return None
 
-    def _lost_module(self, name: str) -> _Lost | None:
+    def _lost_module(self, cut: Cut, use: Mention) -> _Lost | None:
+        if use.specifier:
+            lost = self._imports().lost_files(cut, use.specifier)
+            if lost:
+                file, is_in_whole = lost[0]
+                return _Lost(file, None, is_in_whole)
+            if lost is not None or not use.specifier.startswith(_PROJECT_PATHS):
+                return None
+        return self._lost_file(use.name)
+
+    def _lost_file(self, name: str) -> _Lost | None:
         if any(cut.paths.result and parsers.module_name(cut.paths.result) == name for cut in self._cuts):
             return None
         for cut in self._cuts:

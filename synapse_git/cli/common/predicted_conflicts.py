@@ -8,8 +8,9 @@ from msgspec import Struct
 
 from synapse_git.base import layout
 from synapse_git.base.errors import HubUnreachable, Refused
+from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.merging.conflict import Conflict
+from synapse_git.merging.conflict import Conflict, LeftOut
 from synapse_git.views import side_by_side
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.replies.decoding import decode
@@ -21,6 +22,7 @@ class _Reply(Struct, frozen=True):
     conflicts: Sequence[Conflict]
     fresh: bool
     breaks: Sequence[Conflict] = ()
+    breaks_left_out: Sequence[LeftOut] = ()
 
 
 def of_repositories(context: Context, repositories: Collection[str]) -> Predicted:
@@ -35,4 +37,7 @@ def of_repositories(context: Context, repositories: Collection[str]) -> Predicte
             return _Reply((), fresh=False)
 
     replies = side_by_side.read_each(repositories, ask)
+    unfinished = [pair for reply in replies.values() for pair in reply.breaks_left_out]
+    if any(not pair.theirs.is_remote for pair in unfinished):
+        output.message("note: the search for breaks was not finished. To repeat it: synapse-git conflicts")
     return {repository: [*reply.conflicts, *reply.breaks] for repository, reply in replies.items() if reply.fresh}

@@ -19,7 +19,7 @@ from synapse_git.cli.worktrees.conflicts_report import Report
 from synapse_git.cli.worktrees.options import complete_refs
 from synapse_git.cli.worktrees.remote_conflicts import Remote
 from synapse_git.client import hub_client
-from synapse_git.merging.conflict import Conflict, Party
+from synapse_git.merging.conflict import Conflict, LeftOut, Party
 from synapse_git.merging.trials import by_base, sides
 from synapse_git.merging.trials.sides import Side
 from synapse_git.repo import bases, checkout, git
@@ -135,10 +135,14 @@ def _remote(
 
 
 def _limited(remote: Remote, is_wanted: Callable[[Side], bool]) -> Remote:
-    def wanted(found: Sequence[Conflict]) -> list[Conflict]:
-        return [one for one in found if is_wanted(_as_side(one.ours)) or is_wanted(_as_side(one.theirs))]
+    def concerns(pair: Conflict | LeftOut) -> bool:
+        return is_wanted(_as_side(pair.ours)) or is_wanted(_as_side(pair.theirs))
 
-    return remote._replace(conflicts=wanted(remote.conflicts), breaks=wanted(remote.breaks))
+    return remote._replace(
+        conflicts=[*filter(concerns, remote.conflicts)],
+        breaks=[*filter(concerns, remote.breaks)],
+        left_out=[*filter(concerns, remote.left_out)],
+    )
 
 
 def _as_side(party: Party) -> Side:

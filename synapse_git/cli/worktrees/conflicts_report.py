@@ -14,7 +14,7 @@ from synapse_git.base import texts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees.remote_conflicts import Remote
 from synapse_git.merging import break_wording, wording
-from synapse_git.merging.conflict import Clash, Conflict, Gap, Party
+from synapse_git.merging.conflict import Clash, Conflict, Gap, LeftOut, Party
 from synapse_git.merging.trials.by_base import Result
 from synapse_git.views.reader import Reader
 
@@ -32,6 +32,10 @@ class Report:
     local: Result
     remote: Remote
     people: Mapping[str, list[str]]
+
+    @property
+    def _left_out(self) -> list[LeftOut]:
+        return [*self.local.left_out, *self.remote.left_out]
 
     # ---- JSON ----
 
@@ -52,6 +56,7 @@ class Report:
             "unknown_elsewhere": [*map(_remote_gap_document, self.remote.gaps)],
             "breaks": [*map(self._breaks_document, self.local.breaks)],
             "breaks_elsewhere": msgspec.to_builtins(self.remote.breaks),
+            "breaks_left_out": msgspec.to_builtins(self._left_out),
         }
 
     def _conflict_document(self, conflict: Conflict, files: list[Clash]) -> dict[str, Any]:
@@ -94,6 +99,8 @@ class Report:
             gaps[_SHOWN_GAPS:] = [f"  and {len(gaps) - _SHOWN_GAPS} more: synapse-git conflicts --json"]
         if gaps:
             paragraphs.append(["Could not compare", *gaps])
+        if self._left_out:
+            paragraphs.append(break_wording.left_out(self._left_out))
         if summary := self._summary(is_alone=not paragraphs):
             paragraphs.append([summary])
         return "\n\n".join("\n".join(lines) for lines in paragraphs)
@@ -104,7 +111,7 @@ class Report:
             return ""
         named = {party for found in self.local.conflicts for party in (found.ours, found.theirs) if not party.is_base}
         rest = self.looked_at - len(named | {gap.side for gap in self.local.gaps})
-        if self.local.gaps or self.remote.gaps or self.remote.warning or self.remote.is_outdated:
+        if self.local.gaps or self.remote.gaps or self.remote.warning or self.remote.is_outdated or self._left_out:
             return "No conflict was found in what could be compared" if rest and not named else ""
         if is_alone:
             return _all_is_clean(rest)

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.context import Context
-from synapse_git.merging.conflict import Conflict, Gap, Party
+from synapse_git.merging.conflict import Conflict, Gap, LeftOut, Party
 from synapse_git.merging.outlines import from_hub
 from synapse_git.merging.outlines.outline import Machine
 from synapse_git.merging.outlines.sources import Recorded
@@ -29,6 +29,7 @@ class Remote(NamedTuple):
     gaps: Sequence[Gap] = ()
     breaks: Sequence[Conflict] = ()
     is_outdated: bool = False
+    left_out: Sequence[LeftOut] = ()
 
 
 def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party], bool]) -> Remote:
@@ -44,10 +45,12 @@ def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party]
             conflicts += [found for found in survey.conflicts(source) if found.theirs.is_remote]
             breaks += [found for found in survey.breaks(source) if found.theirs.is_remote]
             gaps |= {gap.side: gap for gap in survey.gaps(source) if gap.side.is_remote}
+    left_out = [pair for pair in survey.finder.left_out.values() if pair.theirs.is_remote]
     is_outdated = False
     if project and reported.machines:
         is_outdated = _is_out_of_reach(context, project.namespace)
-    return Remote(conflicts, reported.machines, reported.warning, [*gaps.values(), *reported.gaps], breaks, is_outdated)
+    all_gaps = [*gaps.values(), *reported.gaps]
+    return Remote(conflicts, reported.machines, reported.warning, all_gaps, breaks, is_outdated, left_out)
 
 
 def _is_out_of_reach(context: Context, namespace: str) -> bool:

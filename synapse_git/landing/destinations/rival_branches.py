@@ -45,6 +45,9 @@ def notes(here: Checkout, hub: Mapping[str, str], branch: Branch, commit: str) -
     if len(lines) > _MAX_NAMED:
         lines[_MAX_NAMED:] = [f"and with {len(lines) - _MAX_NAMED} more: synapse-git conflicts"]
     lines += _on_breaks(breaks)
+    if unsearched := dict.fromkeys(wording.name(theirs) for _, theirs in survey.finder.left_out):
+        names = texts.few([*unsearched])
+        lines.append(f"the search for breaks with {names} was not finished. To repeat it: synapse-git conflicts")
     if gaps:
         names = texts.few([wording.name(gap.side) for gap in gaps])
         lines.append(f"it was not compared with all of {names}. To see why: synapse-git conflicts")

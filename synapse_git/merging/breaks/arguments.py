@@ -2,32 +2,51 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from synapse_git.base.repo_paths import to_wire
 from synapse_git.languages.symbols import Declarations, Definition, Form, Use
-from synapse_git.merging.breaks import modules
+from synapse_git.merging.breaks import time_limit
 from synapse_git.merging.breaks.side_code import FileChange, SideCode
 from synapse_git.merging.conflict import Break, lines_of
 
 
 def find(changer: SideCode, user: SideCode) -> Iterator[Break]:
     """Raises: CheckoutError."""
-    for name in sorted(changer.reshaped.keys() & user.gained.keys()):
+    names = set()
+    for name in changer.reshaped.keys() & user.gained.keys():
+        if any(_has_new_signature(changer, path, name) for path in changer.reshaped[name]):
+            names.add(name)
+    calls: dict[str, list[tuple[FileChange, Use]]] = {}
+    for path in user.paths:
+        if wanted := user.gained_in(path) & names:
+            for use in user.new_uses(user.change(path), wanted):
+                calls.setdefault(use.name, []).append((user.change(path), use))
+    for name in sorted(names & calls.keys()):
         for path in changer.reshaped[name]:
-            yield from _of_function(changer, user, path, name)
+            yield from _of_function(changer, user, path, name, calls[name])
 
 
-def _of_function(changer: SideCode, user: SideCode, path: str, name: str) -> Iterator[Break]:
+def _has_new_signature(changer: SideCode, path: str, name: str) -> bool:
+    change = changer.change(path)
+    old = _only(changer.before(change), name)
+    if old is None or old.signature is None:
+        return False
+    new = _only(changer.after(change), name)
+    return new is not None and new.signature != old.signature
+
+
+def _of_function(
+    changer: SideCode, user: SideCode, path: str, name: str, calls: Sequence[tuple[FileChange, Use]]
+) -> Iterator[Break]:
+    time_limit.check()
     change = changer.change(path)
     old = _only(changer.before(change), name)
     new = _only(changer.after(change), name) if old and old.signature else None
     if not (old and old.signature and new and new.signature) or old.owner != new.owner:
         return
-    if old.signature == new.signature:
-        return
     rows: dict[str, set[int]] = {}
-    for caller, use in user.new_uses([name]):
+    for caller, use in calls:
         misfits = use.call and old.signature.accepts(use.call) and not new.signature.accepts(use.call)
         if misfits and _calls(changer, user, caller, use, path, old):
             rows.setdefault(caller.path, set()).add(use.row)
@@ -40,7 +59,7 @@ def _of_function(changer: SideCode, user: SideCode, path: str, name: str) -> Ite
 
 def _only(declared: Declarations | None, name: str) -> Definition | None:
     """None unless the file defines the name exactly once."""
-    found = [one for one in declared.definitions if one.name == name] if declared else []
+    found = declared.named(name) if declared else ()
     return found[0] if len(found) == 1 else None
 
 
@@ -57,33 +76,19 @@ def _calls(changer: SideCode, user: SideCode, caller: FileChange, use: Use, path
         theirs = changer.after(changer.change(caller.old_path))
         if theirs is None or use.through not in theirs.imports:
             return False
-    return _leads_to(user, caller.path, use, path)
+    return (path, use.name) in user.bindings.in_module(caller.path, use.module, use.name).links
 
 
 def _is_in_class(user: SideCode, caller: FileChange, after: Declarations, use: Use, path: str, owner: str) -> bool:
     """Is the call in the class ``owner`` of ``path``, or in a direct subclass that inherits the method?"""
-    around = [one for one in after.definitions if use.row in one.rows]
+    around = after.around(use.row)
     if caller.old_path == path and any(one.name == owner for one in around):
         return True
     subclass = max((one for one in around if one.bases), key=lambda one: one.row, default=None)
     if subclass is None or subclass.bases[0] != owner:
         return False
-    if any((one.owner, one.name) == (subclass.name, use.name) for one in after.definitions):
+    if any(method.owner == subclass.name for method in after.named(use.name)):
         return False
     if caller.old_path == path:
         return True
-    sources = [one for one in after.imports if one.alias == one.name == owner]
-    return len(sources) == 1 and modules.names_file(user, caller.path, sources[0].module, path)
-
-
-def _leads_to(user: SideCode, importer: str, use: Use, path: str) -> bool:
-    """Directly, or through a package above the file that imports the function from it."""
-    if modules.names_file(user, importer, use.module, path):
-        return True
-    package = path
-    while package := package.rpartition("/")[0]:
-        init = f"{package}/__init__.py"
-        if modules.names_file(user, importer, use.module, init) and (declared := user.after(user.change(init))):
-            sources = [one for one in declared.imports if one.alias == one.name == use.name]
-            return len(sources) == 1 and modules.names_file(user, init, sources[0].module, path)
-    return False
+    return (path, owner) in user.bindings.in_file(caller.path, owner).links

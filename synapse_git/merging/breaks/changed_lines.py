@@ -8,6 +8,8 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
+from synapse_git.languages.imports.bindings import WILDCARD
+
 WORD = re.compile(r"[\w$]+")
 
 _PYTHON_BINDING = re.compile(
@@ -19,7 +21,8 @@ _PYTHON_BINDING = re.compile(
 _PYTHON_HEADER = re.compile(r"def\s+(\w+)\s*\(.{0,4000}?\)\s*(?:->|:)", re.DOTALL)
 _PYTHON_CLASS = re.compile(r"^class\s+(\w+)", re.MULTILINE)
 _COMMENT_OR_STRING = re.compile(r"""//.*|/\*.*|^\s*\*.*|"[^"]*"|'[^']*'""")
-_MAX_LINE_CHARACTERS = 1000  # longer ones are generated
+_GO_IMPORT = re.compile(r'\s*(\w+ )?"[^" ]+"\s*(//|$)')
+_MAX_LINE_CHARACTERS = 50_000  # longer ones are generated
 _KEYWORDS = frozenset(
     {"self", "this", "return", "if", "else", "for", "in", "as", "try", "def", "import", "const", "let", "func", "fn"}
 )
@@ -29,13 +32,15 @@ class ChangedLines(NamedTuple):
     """Rows count from 0. ``gained``: the words on added lines. ``lost``: those whose definition may be gone.
 
     ``reshaped``: the functions of Python whose parameters may have changed.
+    ``drops_wildcard``: a removed line has one, so names that it does not spell may be gone.
     """
 
-    added_rows: Collection[int] = ()
-    removed_rows: Collection[int] = ()
+    added_rows: frozenset[int] = frozenset()
+    removed_rows: frozenset[int] = frozenset()
     gained: frozenset[str] = frozenset()
     lost: frozenset[str] = frozenset()
     reshaped: frozenset[str] = frozenset()
+    drops_wildcard: bool = False
 
 
 def between(old: bytes, new: bytes, family: str) -> ChangedLines:
@@ -50,7 +55,10 @@ def between(old: bytes, new: bytes, family: str) -> ChangedLines:
         lost, reshaped = _bound_in_python(removed), _reshaped(old_text, new_text)
     else:
         lost, reshaped = _rarer(removed, added, balance), frozenset()
-    return ChangedLines(_rows(new_lines, added), _rows(old_lines, removed), _words(added), lost, reshaped)
+    if family == "Go":
+        lost |= _words(filter(_GO_IMPORT.match, removed))
+    rows = _rows(new_lines, added), _rows(old_lines, removed)
+    return ChangedLines(*rows, _words(added), lost, reshaped, any(map(WILDCARD.search, removed)))
 
 
 def _rows(lines: Sequence[str], wanted: Collection[str]) -> frozenset[int]:
@@ -62,18 +70,19 @@ def _words(lines: Iterable[str]) -> frozenset[str]:
 
 
 def _bound_in_python(lines: Iterable[str]) -> frozenset[str]:
-    matches = filter(None, map(_PYTHON_BINDING.match, lines))
+    squeezed = (" ".join(line.split()) for line in lines)  # the pattern is slow on runs of spaces
+    matches = filter(None, map(_PYTHON_BINDING.match, squeezed))
     return _words(found[found.lastindex or 0] for found in matches)
 
 
 def _rarer(removed: Iterable[str], added: Iterable[str], balance: Counter[str]) -> frozenset[str]:
-    """The words that the code has less often than before, and those that JavaScript may have ceased to export."""
+    """The words that the code has less often than before, and those of removed top-level lines."""
     counts = Counter[str]()
     for line in (*removed, *added):
         for word in WORD.findall(_COMMENT_OR_STRING.sub("", line)):
             counts[word] += balance[line]
-    exports = [line for line in removed if "export" in line]
-    return _words([*exports, *(word for word, count in counts.items() if count < 0)])
+    top_level = [line for line in removed if "export" in line or line[:1].isalpha()]
+    return _words([*top_level, *(word for word, count in counts.items() if count < 0)])
 
 
 def _reshaped(old: str, new: str) -> frozenset[str]:

@@ -12,9 +12,12 @@ from pathlib import Path
 from synapse_git.base import repo_paths
 from synapse_git.base.bounded import trim
 from synapse_git.languages import parsers
+from synapse_git.languages.imports import manifests
+from synapse_git.languages.imports.project_files import LANDMARKS
 from synapse_git.languages.source import Mention, Source
 from synapse_git.languages.symbols import Declarations, Use
-from synapse_git.merging.breaks import changed_lines
+from synapse_git.merging import hunks
+from synapse_git.merging.breaks import changed_lines, time_limit
 from synapse_git.merging.breaks.changed_lines import ChangedLines
 from synapse_git.merging.outlines.contents import Contents, Version
 from synapse_git.repo import git
@@ -23,6 +26,8 @@ _MAX_CHANGES = 10_000
 _MAX_ANSWERS = 2000
 # A syntax tree is large, and is needed only for the few questions that follow each other.
 _MAX_TREES = 4
+_MAX_LISTINGS = 16
+_MAX_WORD_SETS = 100
 
 
 class CodeCache:
@@ -38,8 +43,14 @@ class CodeCache:
         self.uses = lru_cache(_MAX_ANSWERS)(self._uses)
         self.mentions = lru_cache(_MAX_ANSWERS)(self._mentions)
         self.repeated_in_merge = lru_cache(_MAX_ANSWERS)(self._repeated_in_merge)
+        self.words = lru_cache(_MAX_WORD_SETS)(self._words)
+        self.hunks = lru_cache(_MAX_TREES)(self._hunks)
+        self.lines = lru_cache(_MAX_TREES)(self._lines)
+        self.landmarks = lru_cache(_MAX_LISTINGS)(self._landmarks)
+        self.specifiers = lru_cache(_MAX_ANSWERS)(self._specifiers)
 
     def text(self, version: Version) -> bytes:
+        time_limit.check()
         return self.contents.read(version) or b""
 
     def files_with(self, commit: str, family: str, names: Collection[str]) -> Mapping[str, Sequence[str]]:
@@ -65,6 +76,23 @@ class CodeCache:
             found[name][path] = None
         return found
 
+    def _words(self, version: Version) -> frozenset[str]:
+        return frozenset(changed_lines.WORD.findall(self.text(version).decode(errors="replace")))
+
+    def _hunks(self, old: Version, new: Version) -> Sequence[hunks.Hunk]:
+        return [*hunks.between(self.text(old), self.text(new))]
+
+    def _lines(self, version: Version) -> Sequence[bytes]:
+        return self.text(version).replace(b"\r\n", b"\n").split(b"\n")
+
+    def _landmarks(self, commit: str) -> Sequence[str]:
+        arguments = ["--git-dir", self._common_dir, "ls-tree", "-rz", "--full-tree", "--name-only", commit]
+        printed = git.run(["-C", self._common_dir, *arguments], git.scrubbed(os.environ))
+        return [path for path in repo_paths.from_bytes(printed).split("\0") if path.endswith(LANDMARKS)]
+
+    def _specifiers(self, path: str, version: Version) -> set[str]:
+        return manifests.specifiers(path, self.text(version))
+
     def _changed_lines(self, family: str, old: Version, new: Version) -> ChangedLines:
         texts = self.text(old), self.text(new)
         if old == new or max(map(len, texts)) > parsers.MAX_PARSED_BYTES:
@@ -72,6 +100,7 @@ class CodeCache:
         return changed_lines.between(*texts, family)
 
     def _parse(self, path: str, version: Version) -> Source | None:
+        time_limit.check()
         content = self.contents.read(version)
         return None if content is None else parsers.source(path, content)
 
@@ -88,8 +117,9 @@ class CodeCache:
 
     def _mentions(self, path: str, version: Version, name: str) -> Sequence[Mention] | None:
         """None if the file has the word, and does not parse."""
-        content = self.contents.read(version)
-        if not version or (content is not None and name.encode() not in content):
+        if not version:
+            return ()
+        if (words := self.words(version)) and name not in words:
             return ()
         source = self._source(path, version)
         if source is None or self.declarations(path, version) is None:

@@ -1,172 +1,147 @@
-"""One side removes or renames a definition or a module, and the other has a new use of it."""
+"""One side has a new use of a name or module that is bound there, and no longer is in the merge."""
 
 from __future__ import annotations
 
-import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from synapse_git.base.repo_paths import from_wire, to_wire
+from synapse_git.base.repo_paths import to_wire
 from synapse_git.languages import parsers
-from synapse_git.languages.symbols import Definition, Form, Use
-from synapse_git.merging.breaks import modules
+from synapse_git.languages.imports import manifests
+from synapse_git.languages.imports.bindings import UNKNOWN, Binding, Bindings, State
+from synapse_git.languages.symbols import Form, Use
+from synapse_git.merging.breaks import members, search_path, time_limit
+from synapse_git.merging.breaks.merged_files import MergedFiles
 from synapse_git.merging.breaks.removals import Removal, Remover
 from synapse_git.merging.breaks.side_code import FileChange, SideCode, module_word
 from synapse_git.merging.conflict import Break, lines_of
-from synapse_git.merging.outlines import directory_renames
-
-# Their imports name one file, which must have the name.
-_RESOLVED = ("Python", "JavaScript")
 
 
 def find(remover: Remover, user: SideCode) -> Iterator[Break]:
     """Raises: CheckoutError."""
-    names = [name for name in user.gained.keys() & remover.words if remover.removals(name)]
-    rows: dict[tuple[str, Removal], set[int]] = {}
-
-    def may_matter(change: FileChange, name: str) -> bool:
-        return any(_may_import(user, change, one) or remover.is_gone_everywhere(one) for one in remover.removals(name))
-
-    for change, use in user.new_uses(names, may_matter):
-        # Of a definition and the imports of it, the definition says more.
-        removals = sorted(remover.removals(use.name), key=lambda one: bool(one.definition and one.definition.is_import))
-        if removal := next((one for one in removals if _Case(remover, one, user, change, use).breaks()), None):
-            rows.setdefault((change.path, removal), set()).add(use.row)
-    for (path, removal), found in rows.items():
-        successor = remover.successor(removal)
-        yield Break(
-            kind="gone" if removal.definition else "module",
-            name=removal.name if removal.definition else parsers.module_name(removal.path),
-            path=to_wire(path),
-            lines=lines_of(found),
-            other=to_wire(removal.path),
-            new_name=successor.name,
-            new_path=to_wire(successor.path),
-        )
+    search = _Search(remover, user)
+    for path in user.paths:
+        for removal, rows in search.in_file(path).items():
+            time_limit.check()
+            successor = remover.successor(removal)
+            yield Break(
+                kind="module" if removal.is_module else "gone",
+                name=parsers.module_name(removal.path) if removal.is_module else removal.name,
+                path=to_wire(path),
+                lines=lines_of(rows),
+                other=to_wire(removal.path),
+                new_name=successor.name,
+                new_path=to_wire(successor.path),
+            )
 
 
-def _may_import(user: SideCode, change: FileChange, removal: Removal) -> bool:
-    """Could the file import from the one of ``removal``? This parses only the base's version of it."""
-    if removal.definition is None:
-        return True
-    if not removal.definition.is_importable:
-        return False
-    word = module_word(removal.path)
-    is_package = posixpath.basename(removal.path).startswith(("__init__.", "index."))  # it can be imported as "."
-    if is_package or word in change.lines.gained:
-        return True
-    before = user.before(change)
-    return before is not None and any(word in f"{source.module} {source.name}" for source in before.imports)
-
-
-class _Case:
-    """One new use, in the file ``change`` of ``user``, and one removal of its name."""
-
-    def __init__(self, remover: Remover, removal: Removal, user: SideCode, change: FileChange, use: Use) -> None:
+class _Search:
+    def __init__(self, remover: Remover, user: SideCode) -> None:
         self._remover = remover
-        self._removal = removal
         self._user = user
-        self._change = change
-        self._use = use
-        self._family = parsers.family(change.path)
+        self._files = MergedFiles(remover, user)
+        self._merged = Bindings(self._files)
+        self._suspects = user.gained.keys() & remover.words
+        # The user's lines do not name these: a wildcard, a path alias, a default export.
+        self._rewired = {parsers.family(path) for path in remover.rewired}
+        if remover.lost_specifiers:
+            self._rewired |= {"JavaScript", "Go"}
+        if remover.removals("default"):
+            self._rewired.add("JavaScript")
 
-    def breaks(self) -> bool:
-        removal, use = self._removal, self._use
-        if self._family != parsers.family(removal.path) or self._is_file_deleted():
-            return False
-        if removal.definition is None:
-            return use.form is Form.LOADED and self._names_file() and self._is_module_missing()
-        if use.form is Form.LOADED or not self._has_definition(removal.definition):
-            return False
-        if self._is_import():
-            is_needed = removal.definition.is_importable and self._names_file() and not self._is_module_replaced()
-            return is_needed and not self._user.defines_anew(use.name, [removal.path])
-        if not self._may_mean(removal.definition) or self._user.defines_anew(use.name, self._user.paths):
-            return False
-        return self._remover.is_gone_everywhere(removal)
+    def in_file(self, path: str) -> dict[Removal, set[int]]:
+        """The rows of one of the user's files that each removal breaks."""
+        rows: dict[Removal, set[int]] = {}
+        names = self._user.gained_in(path)
+        if parsers.family(path) not in self._rewired:
+            names = frozenset(name for name in names & self._suspects if self._may_matter(path, name))
+        if not names:
+            return rows
+        change = self._user.change(path)
+        place = self._files.place(change)
+        for use in self._user.new_uses(change, names) if place else ():
+            if use.form is Form.LOADED:
+                removal = self._lost_module(path, place, use.module)
+            else:
+                removal = self._lost_name(change, place, use)
+            if removal:
+                rows.setdefault(removal, set()).add(use.row)
+        return rows
 
-    def _is_file_deleted(self) -> bool:
-        """Then Git reports a conflict."""
-        side, path = self._remover.side, self._change.old_path
-        file = side.file(path) if path in side.paths and side.letter(path) == "D" else None
-        return file is not None and file.kind == "deleted"
-
-    def _has_definition(self, definition: Definition) -> bool:
-        """If the user's own side lacks it, the merge changes nothing."""
-        after = self._user.after(self._user.change(self._removal.path))
-        return after is not None and any(one.name == definition.name for one in after.definitions)
-
-    def _is_import(self) -> bool:
-        """Will the merged file look for the name in the module that it names now?"""
-        use = self._use
-        if self._family not in _RESOLVED or not use.module:
-            return False
-        before = self._user.before(self._change)
-        if use.through is None or before is None or use.through not in before.imports:
+    def _may_matter(self, path: str, name: str) -> bool:
+        """Could the file depend on a removal of the name? This does not parse it."""
+        if self._remover.removal_in(self._user.change(path).old_path, name):
             return True
-        return use.form is Form.QUALIFIED and self._remover.keeps(self._change.old_path, use.through)
+        return any(self._may_reach(path, removal) for removal in self._removals(path, name))
 
-    def _names_file(self) -> bool:
-        return modules.names_file(self._user, self._change.path, self._use.module, self._removal.path)
-
-    def _is_module_missing(self) -> bool:
-        return bool(self._user.side.version(self._removal.path)) and not self._is_module_replaced()
-
-    def _is_module_replaced(self) -> bool:
-        """Does another file satisfy the import? The importing file may have moved along with the module."""
-        side, importer = self._remover.side, self._change.path
-        if self._removal.path not in side.paths or side.letter(self._removal.path) != "D":
-            return False
-        file = side.file(importer) if importer in side.paths else None
-        if file and file.kind == "moved":
-            importer = from_wire(file.renamed)
-        elif directory := directory_renames.new_name(self._user.code.contents, side, posixpath.dirname(importer)):
-            importer = posixpath.join(directory, posixpath.basename(importer))
-        return modules.may_resolve(self._user.code.contents, side, importer, self._use.module, self._removal.path)
-
-    def _may_mean(self, definition: Definition) -> bool:
-        use, change, path = self._use, self._change, self._removal.path
-        after = self._user.after(change)
-        if after is None or (after.has_every_name and use.form is not Form.QUALIFIED):
-            return False
-        if use.form is Form.OWN:
-            return not after.has_every_member and self._knows_owner(definition)
-        if definition.is_import:
-            return use.form is Form.PLAIN and change.old_path == path
-        if use.module:
-            is_owner = use.module.rpartition(".")[2] == definition.owner
-            if self._family == "Rust" and definition.owner:
-                return is_owner and (use.module == definition.owner or self._names_file())
-            return (not definition.owner or self._family == "Java") and self._names_file()
-        if definition.owner:  # only Java reaches a member without `this`
-            return self._family == "Java" and self._knows_owner(definition)
-        if self._family in ("Go", "Java"):
-            return _package(change.path) == _package(path)
-        # In JavaScript, only a script without imports and exports shares its names with other files.
-        return self._family != "JavaScript" or change.old_path == path or not after.imports
-
-    def _knows_owner(self, definition: Definition) -> bool:
-        """Could ``self`` be of the class that had the member, or of a subclass?"""
-        is_special = definition.name.startswith("__") and definition.name.endswith("__")
-        if not definition.owner or is_special:
-            return False
-        if self._family == "Go" and _package(self._change.path) != _package(self._removal.path):
-            return False
-        if self._has_other_base(definition.owner):
-            return False
-        return bool(self._user.code.mentions(self._change.path, self._change.new, definition.owner))
-
-    def _has_other_base(self, owner: str) -> bool:
-        """Could the class around the use inherit the member from another class than ``owner``?"""
-        after = self._user.after(self._change)
-        if after is None:
+    def _may_reach(self, path: str, removal: Removal) -> bool:
+        definition, family = removal.definition, parsers.family(path)
+        words = self._user.code.words(self._user.side.version(path))
+        if definition and definition.owner:
+            return definition.owner in words
+        if definition is None or family != "Python":
             return True
-        around = [one.name for one in after.definitions if self._use.row in one.rows]
-        if owner in around:
-            return False
-        bases = {base for name in around for base in after.foreign_bases(name)} - after.foreign_bases(owner)
-        return any(base.rpartition(".")[2] != owner for base in bases)
+        if definition.is_import and not removal.path.endswith("__init__.py"):
+            return module_word(removal.path) in words
+        return "import" in words
+
+    def _removals(self, path: str, name: str) -> Sequence[Removal]:
+        """Those in the language of ``path``."""
+        family = parsers.family(path)
+        return [found for found in self._remover.removals(name) if parsers.family(found.path) == family]
+
+    def _lost_module(self, path: str, place: str, module: str) -> Removal | None:
+        targets = self._user.bindings.resolver.resolve(path, module)
+        if not targets or self._merged.resolver.resolve(place, module):
+            return None
+        for target in targets:
+            removal = Removal(module_word(target), target, is_module=True)
+            if removal not in self._remover.removals(removal.name):
+                continue
+            added, is_python = self._remover.side.added, parsers.family(path) == "Python"
+            if is_python and search_path.may_be_replaced(self._files, added, place, module, target):
+                return None
+            return removal
+        if match := manifests.best_pattern(self._remover.lost_specifiers, module):
+            return Removal(module, self._remover.lost_specifiers[match[0]])
+        return None
+
+    def _lost_name(self, change: FileChange, place: str, use: Use) -> Removal | None:
+        is_by_import = _is_by_own_import(self._user, change, use)
+        own = _look_up(self._user.bindings, change.path, use, is_by_import=is_by_import)
+        if own.state is not State.BOUND:
+            for member in self._removals(change.path, use.name):
+                if members.is_lost(self._remover, member, self._user, change, use):
+                    return member
+            return None
+        merged = _look_up(self._merged, place, use, is_by_import=is_by_import)
+        if merged.state is not State.MISSING:
+            return None
+        for path, name in reversed(own.links):  # the definition says more than an import of it
+            removal = self._remover.removal_in(self._user.change(path).old_path, name)
+            if removal:
+                return removal if self._remover.is_certain(removal, merged) else None
+        if without_wildcard := merged.depends_on(self._remover.rewired):
+            return Removal(use.name, min(without_wildcard))
+        return None
 
 
-def _package(path: str) -> str:
-    """Java keeps the tests of a package in a tree of their own."""
-    return posixpath.dirname(path).replace("src/test/java", "src/main/java")
+def _is_by_own_import(user: SideCode, change: FileChange, use: Use) -> bool:
+    """Does the use name its module, or an import in its function? Otherwise it needs a name of its file."""
+    if use.form is not Form.PLAIN:
+        return True
+    declared = user.after(change)
+    return use.through is not None and declared is not None and not declared.named(use.word)
+
+
+def _look_up(bindings: Bindings, path: str, use: Use, *, is_by_import: bool) -> Binding:
+    if use.form is Form.OWN:
+        return UNKNOWN
+    if not is_by_import:
+        return bindings.in_file(path, use.word)
+    found = bindings.in_module(path, use.module, use.name)
+    if use.through is None:
+        return found
+    declared = bindings.declarations(path)
+    if declared is None or use.through not in declared.imports:  # the name may be another module now
+        return UNKNOWN
+    return found._replace(searched=(*found.searched, frozenset([path])))

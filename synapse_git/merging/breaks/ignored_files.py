@@ -3,39 +3,27 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterator
-from fnmatch import fnmatchcase
+from functools import lru_cache
 
-from synapse_git.merging.breaks.side_code import SideCode
+from synapse_git.base import ignore_patterns, repo_paths
+from synapse_git.languages.imports.project_files import ProjectFiles, directories
+
+_parse = lru_cache(32)(ignore_patterns.parse)
 
 
-def is_ignored(tree: SideCode, path: str) -> bool:
-    """In doubt it is: a ``*`` matches slashes too. Raises: CheckoutError."""
-    parts = path.split("/")
-    patterns = [[*_patterns(tree, "/".join(parts[:depth]))] for depth in range(len(parts))]
-    for end in range(1, len(parts) + 1):  # each directory above the file, and then the file
-        ignored = False
-        for depth in range(end):
-            for pattern in patterns[depth]:
-                if _matches(pattern.removeprefix("!"), parts[depth:end], is_directory=end < len(parts)):
-                    ignored = not pattern.startswith("!")
-        if ignored:
-            return True
+def is_ignored(files: ProjectFiles, path: str) -> bool:
+    """It is also if a directory above it is. Raises: CheckoutError."""
+    above = [f"{directory}/" for directory in directories(path) if directory]
+    return any(_matches(files, entry) for entry in (*above, path))
+
+
+def _matches(files: ProjectFiles, entry: str) -> bool:
+    """The nearest file with a matching pattern decides. A directory ends in a slash."""
+    for directory in directories(entry.removesuffix("/")):
+        content = files.read(posixpath.join(directory, ".gitignore")).removeprefix(b"\xef\xbb\xbf")
+        if content:
+            spec = _parse(tuple(map(repo_paths.from_bytes, content.splitlines())))
+            verdict = spec.check_file(entry.removeprefix(f"{directory}/")).include
+            if verdict is not None:
+                return verdict
     return False
-
-
-def _patterns(tree: SideCode, directory: str) -> Iterator[str]:
-    content = tree.code.text(tree.side.version(posixpath.join(directory, ".gitignore")))
-    for line in content.decode(errors="replace").splitlines():
-        if line.strip() and not line.startswith("#"):
-            yield line.rstrip()
-
-
-def _matches(pattern: str, parts: list[str], *, is_directory: bool) -> bool:
-    if pattern.endswith("/") and not is_directory:
-        return False
-    pattern = pattern.removesuffix("/")
-    if "/" not in pattern:
-        return fnmatchcase(parts[-1], pattern)
-    pattern = pattern.removeprefix("/")
-    return any(fnmatchcase("/".join(parts), form) for form in (pattern, pattern.replace("**/", "")))

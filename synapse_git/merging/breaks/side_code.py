@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from typing import NamedTuple
 
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.languages import parsers
+from synapse_git.languages.imports import manifests
+from synapse_git.languages.imports.bindings import Bindings
 from synapse_git.languages.source import Role
 from synapse_git.languages.symbols import Declarations, Definition, Use
+from synapse_git.merging.breaks import time_limit
 from synapse_git.merging.breaks.changed_lines import WORD, ChangedLines
 from synapse_git.merging.breaks.code_cache import CodeCache
 from synapse_git.merging.outlines.contents import MissingBlob, Version
 from synapse_git.merging.outlines.sides import LocalSide
-
-MAX_FILES = 2000
-"""A side that changes more files of code is not searched."""
 
 # Each file that a partial clone lacks costs two processes.
 _MAX_MISSING = 20
@@ -34,14 +36,58 @@ class FileChange(NamedTuple):
 
 
 class SideCode:
-    """Nothing is read before it is asked for. Methods may raise `CheckoutError`."""
+    """Also the side's `ProjectFiles`. Nothing is read before it is asked for. Methods may raise `CheckoutError`."""
 
     def __init__(self, code: CodeCache, side: LocalSide) -> None:
         self.code = code
         self.side = side
-        paths = sorted(filter(parsers.family, side.paths))
-        self.paths = paths if len(paths) <= MAX_FILES else []
+        self.paths = sorted(filter(parsers.family, side.paths))
+        self.manifests = sorted(filter(manifests.names_modules, side.paths))
         self.change = cache(self._change)
+        self.new_definitions = cache(self._new_definitions)
+        self.defines_anew = cache(self._defines_anew)
+
+    @cached_property
+    def bindings(self) -> Bindings:
+        return Bindings(self)
+
+    def has(self, path: str) -> bool:
+        return bool(self.side.version(path))
+
+    def read(self, path: str) -> bytes:
+        return self.code.text(self.side.version(path))
+
+    def declarations(self, path: str) -> Declarations | None:
+        return self.code.declarations(path, self.side.version(path))
+
+    def in_directory(self, directory: str) -> Iterable[str]:
+        committed = self.code.contents.beside(self.side.tip, posixpath.join(directory, "."))
+        return [*committed, *(path for path in self.paths if posixpath.dirname(path) == directory)]
+
+    def landmarks(self) -> Iterable[str]:
+        return [*self.code.landmarks(self.side.base), *self.side.paths]
+
+    @cached_property
+    def rewired(self) -> Sequence[str]:
+        """The files that have lost a wildcard, or are gone and were imported by another name than theirs."""
+        found = []
+        for path, lines in self._lines.items():
+            is_root_package = path.endswith(".go") and "/" not in path
+            is_entry = is_root_package or posixpath.basename(path).startswith("index.")
+            if lines.drops_wildcard or (is_entry and not self.has(path)):
+                found.append(path)
+        return found
+
+    @cached_property
+    def lost_specifiers(self) -> Mapping[str, str]:
+        """The patterns of imports that a manifest no longer offers, each with its path."""
+        lost: dict[str, str] = {}
+        for path in self.manifests:
+            before = self.code.specifiers(path, self.in_base(path))
+            after = self.code.specifiers(path, self.side.version(path))
+            if before - after and not manifests.is_malformed(path, self.read(path)):
+                lost |= dict.fromkeys(before - after, path)
+        return lost
 
     @cached_property
     def gained(self) -> Mapping[str, Sequence[str]]:
@@ -78,45 +124,39 @@ class SideCode:
     def after(self, change: FileChange) -> Declarations | None:
         return self.code.declarations(change.path, change.new)
 
-    def new_definitions(self, change: FileChange) -> list[Definition]:
-        """Those that the base's version of the file lacks."""
+    def _new_definitions(self, change: FileChange) -> list[Definition]:
+        """Those that the base's version of the file lacks, by row."""
         before, after = self.before(change), self.after(change)
         if before is None or after is None:
             return []
         known = {(one.owner, one.name, one.identity) for one in before.definitions}
-        return [one for one in after.definitions if (one.owner, one.name, one.identity) not in known]
+        added = [new for new in after.definitions if (new.owner, new.name, new.identity) not in known]
+        return sorted(added, key=lambda new: new.row)
 
-    def new_uses(
-        self, names: Collection[str], may_matter: Callable[[FileChange, str], bool] = lambda *_: True
-    ) -> Iterator[tuple[FileChange, Use]]:
-        """The uses on added lines, in the files that have more uses of that kind than before.
-
-        A file is parsed only if one of the names ``may_matter`` in it.
-        """
-        for path in sorted({path for name in names for path in self.gained.get(name, ())}):
-            change = self.change(path)
-            wanted = frozenset(name for name in change.lines.gained.intersection(names) if may_matter(change, name))
-            if not wanted or self.after(change) is None or self.before(change) is None:
-                continue
-            earlier = [*map(_kind, self.code.uses(change.old_path, change.old, wanted))]
-            uses = self.code.uses(path, change.new, wanted)
-            kinds = [*map(_kind, uses)]
-            more = {kind for kind in set(kinds) if kinds.count(kind) > earlier.count(kind)}
-            for use in uses:
-                is_added = _kind(use) in more and use.row in change.lines.added_rows
-                if is_added and (_kind(use) not in earlier or self._is_in_diff(change, use.row)):
-                    yield change, use
+    def new_uses(self, change: FileChange, names: frozenset[str]) -> Iterator[Use]:
+        """The uses on added lines, if the file has more uses of that kind than before."""
+        wanted = names & change.lines.gained
+        if not wanted or self.after(change) is None or self.before(change) is None:
+            return
+        earlier = Counter(map(_kind, self.code.uses(change.old_path, change.old, wanted)))
+        uses = self.code.uses(change.path, change.new, wanted)
+        more = Counter(map(_kind, uses)) - earlier
+        for use in uses:
+            time_limit.check()
+            is_added = _kind(use) in more and use.row in change.lines.added_rows
+            if is_added and (_kind(use) not in earlier or self._is_in_diff(change, use.row)):
+                yield use
 
     def _is_in_diff(self, change: FileChange, row: int) -> bool:
         """`ChangedLines` goes by text, so it cannot tell an added line from an equal old one."""
         diff = self.code.contents.diff(self.in_base(change.old_path), change.new)
-        return diff is not None and any(start <= row < end for start, end in diff.places)
+        places = diff.places if diff else ()
+        index = bisect_right(places, row, key=lambda place: place[1])
+        return index < len(places) and places[index][0] <= row
 
-    def defines_anew(self, name: str, paths: Collection[str]) -> bool:
-        """Does a line that it adds to one of ``paths`` define the name? True in doubt."""
+    def _defines_anew(self, name: str) -> bool:
+        """Does a line that it adds define the name? True in doubt."""
         for path in self.gained.get(name, ()):
-            if path not in paths:
-                continue
             change = self.change(path)
             mentions = self.code.mentions(path, change.new, name)
             if mentions is None:

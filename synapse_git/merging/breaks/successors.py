@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import posixpath
 import re
+from bisect import bisect_left
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.languages.symbols import Definition
-from synapse_git.merging import hunks
 from synapse_git.merging.breaks.side_code import FileChange, SideCode
 from synapse_git.merging.outlines import directory_renames
 from synapse_git.merging.outlines.contents import Contents, Version
@@ -41,12 +41,15 @@ def of_module(contents: Contents, side: Side, path: str) -> Successor:
     return Successor(path=new_path) if new_directory and new_path in side.added else Successor()
 
 
-def find(changes: SideCode, path: str, definition: Definition | None) -> Successor:
-    """``definition``: one in the base's ``path``, or None for the module. Raises: CheckoutError."""
-    if definition is None:
-        return of_module(changes.code.contents, changes.side, path)
+def find(changes: SideCode, path: str, definition: Definition) -> Successor:
+    """``definition``: one in the base's ``path``. Raises: CheckoutError."""
     change = changes.change(path)
     new_path = change.path if change.path != path else ""
+    after = changes.after(change)
+    if new_path and after and after.named(definition.name):
+        return Successor(path=new_path)
+    if definition.name == "default":  # many files have one
+        return Successor()
     for other in changes.gained.get(definition.name, ()):
         for new in changes.new_definitions(changes.change(other)):
             if (new.owner, new.name) == (definition.owner, definition.name) and not new.is_import and other != path:
@@ -63,7 +66,10 @@ def _most_similar(changes: SideCode, change: FileChange, old: Definition) -> Def
     """None unless one new name is closer than all others, and close enough."""
     old_words = _words(changes, change.old, old)
     similarities: dict[Definition, float] = {}
-    for new in changes.new_definitions(change)[:_MAX_CANDIDATES]:
+    added = changes.new_definitions(change)
+    nearest = bisect_left(added, old.row, key=lambda new: new.row)
+    start = max(0, min(nearest - _MAX_CANDIDATES // 2, len(added) - _MAX_CANDIDATES))
+    for new in added[start : start + _MAX_CANDIDATES]:
         if new.owner == old.owner and not new.is_import and new.name != old.name:
             new_words = _words(changes, change.new, new)
             similarities[new] = SequenceMatcher(None, old_words, new_words, autojunk=False).ratio()
@@ -77,7 +83,7 @@ def _is_rename(changes: SideCode, change: FileChange, old: Definition, new: Defi
     if len(_words(changes, change.old, old)) >= _MIN_DISTINCTIVE_WORDS:
         return True
     if len(old.rows) > 1:
-        for hunk in hunks.between(changes.code.text(change.old), changes.code.text(change.new)):
+        for hunk in changes.code.hunks(change.old, change.new):
             if hunk.first <= old.row < hunk.after and hunk.starts <= new.row < hunk.starts + len(hunk.text):
                 return True
     return _count_replacements(changes, old.name, new.name) > 1  # the definition itself is one
@@ -89,13 +95,13 @@ def _count_replacements(changes: SideCode, old_name: str, new_name: str) -> int:
     count = 0
     for path in changes.gained.get(new_name, ())[:_MAX_CANDIDATES]:
         change = changes.change(path)
-        before, after = (set(changes.code.text(version).splitlines()) for version in (change.old, change.new))
-        replaced = {new_name.encode().join(word.split(line)) for line in before - after}
+        before, after = (set(changes.code.lines(version)) for version in (change.old, change.new))
+        replaced = {new_name.encode().join(word.split(line)) for line in before - after if old_name.encode() in line}
         count += len(replaced & (after - before))
     return count
 
 
 def _words(changes: SideCode, version: Version, definition: Definition) -> list[bytes]:
     """The text of a definition, without its name."""
-    lines = changes.code.text(version).split(b"\n")[definition.rows.start : definition.rows.stop]
+    lines = changes.code.lines(version)[definition.rows.start : definition.rows.stop]
     return b" ".join(lines).replace(definition.name.encode(), b"_").split()[:_MAX_WORDS]

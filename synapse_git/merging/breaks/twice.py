@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import cache
 
 from synapse_git.base.repo_paths import to_wire
 from synapse_git.languages.symbols import Definition
+from synapse_git.merging.breaks import time_limit
 from synapse_git.merging.breaks.side_code import FileChange, SideCode
 from synapse_git.merging.conflict import Break, lines_of
 from synapse_git.merging.outlines.contents import OnDisk
@@ -29,15 +32,17 @@ def neighbours(ours: SideCode, theirs: SideCode) -> Iterator[tuple[str, str]]:
 
 def find(ours: SideCode, theirs: SideCode) -> Iterator[Break]:
     """Raises: CheckoutError."""
+    added = cache(_added)
     for our_path, their_path in sorted(neighbours(ours, theirs)):
+        time_limit.check()
         our_change, their_change = ours.change(our_path), theirs.change(their_path)
         # The older one is parsed first, since the newer one may change with every edit.
         pairs = (ours, our_change), (theirs, their_change)
         older, newer = sorted(pairs, key=lambda pair: _written_at(pair[1]))
-        if newer[1].lines.gained.isdisjoint(one.name for one in _added(*older).values()):
+        if newer[1].lines.gained.isdisjoint(one.name for one in added(*older).values()):
             continue
-        others = _added(theirs, their_change)
-        for identity, definition in _added(ours, our_change).items():
+        others = added(theirs, their_change)
+        for identity, definition in added(ours, our_change).items():
             if identity not in others:
                 continue
             is_copy = _text(ours, our_change, definition) == _text(theirs, their_change, others[identity])
@@ -48,8 +53,8 @@ def find(ours: SideCode, theirs: SideCode) -> Iterator[Break]:
                 yield Break("twice", definition.name, to_wire(our_path), lines, to_wire(their_path))
 
 
-def _text(side: SideCode, change: FileChange, definition: Definition) -> list[bytes]:
-    return side.code.text(change.new).splitlines()[definition.rows.start : definition.rows.stop]
+def _text(side: SideCode, change: FileChange, definition: Definition) -> Sequence[bytes]:
+    return side.code.lines(change.new)[definition.rows.start : definition.rows.stop]
 
 
 def _written_at(change: FileChange) -> float:
@@ -61,9 +66,9 @@ def _added(side: SideCode, change: FileChange) -> dict[str, Definition]:
     after = side.after(change)
     if after is None or after.is_conditional or _PLATFORM_FILE.search(change.path):
         return {}
-    identities = [one.identity for one in after.definitions]
+    identities = Counter(definition.identity for definition in after.definitions)
     added = [one for one in side.new_definitions(change) if one.identity and one.name != "_"]
-    return {one.identity: one for one in added if identities.count(one.identity) == 1}
+    return {one.identity: one for one in added if identities[one.identity] == 1}
 
 
 def _both_stay(ours: SideCode, our: FileChange, theirs: SideCode, their: FileChange, identity: str) -> bool:

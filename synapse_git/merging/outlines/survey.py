@@ -11,6 +11,7 @@ from synapse_git.history import sharing
 from synapse_git.merging import changelogs, gaps
 from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.breaks import finder
+from synapse_git.merging.breaks.time_limit import TimeLimit
 from synapse_git.merging.conflict import Caveat, Clash, Conflict, Gap, Party
 from synapse_git.merging.outlines import other_changes
 from synapse_git.merging.outlines.commit_graph import CommitGraph
@@ -85,6 +86,7 @@ class Survey:
         self._rivals = Rivals(branches, self.own(), self.peers, self._sides, self.graph) if branches else None
         self._conflicts.clear()
         self._breaks.clear()
+        self.finder.restart(TimeLimit())
         self._gaps.clear()
         self.version += 1
 

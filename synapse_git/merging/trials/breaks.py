@@ -8,7 +8,8 @@ from itertools import combinations
 
 from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.breaks import finder
-from synapse_git.merging.conflict import Conflict
+from synapse_git.merging.breaks.time_limit import TimeLimit
+from synapse_git.merging.conflict import Conflict, LeftOut
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.comparison import Comparison
 from synapse_git.merging.outlines.contents import Contents
@@ -22,14 +23,20 @@ from synapse_git.repo.git_objects import GitObjects
 
 
 def find(
-    here: Checkout, known: Bases, base: Side, members: Sequence[Side], concerns: Callable[[Side], bool]
-) -> list[Conflict]:
+    here: Checkout,
+    known: Bases,
+    base: Side,
+    members: Sequence[Side],
+    concerns: Callable[[Side], bool],
+    limit: TimeLimit,
+) -> tuple[list[Conflict], list[LeftOut]]:
     """Those of ``members`` with ``base`` and with each other, of which one side ``concerns``. Raises: CheckoutError."""
     base = base._replace(is_base=True)
     wanted = {side.party for side in (base, *members) if concerns(side)}
     with closing(GitObjects(here.common_dir)) as objects:
         graph, contents = CommitGraph(here.common_dir, objects), Contents(objects, Attributes(here.common_dir))
         cache, search = SideCache(here.common_dir, graph, contents), finder.Finder(here.common_dir, graph, contents)
+        search.restart(limit)
         comparison = Comparison(graph, contents, known.origins, base.commit, here.root)
         readable, _ = cache.of_all([*map(_source, members)], _source(base))  # the trial merge names the others
         sides = [side for side in readable if side.paths]
@@ -45,7 +52,7 @@ def find(
                 continue
             if breaks := search.between(comparison, ours, theirs):
                 found.append(Conflict(ours.party, theirs.party, (), breaks=breaks))
-    return finder.without_repeats(found)
+    return finder.without_repeats(found), [*search.left_out.values()]
 
 
 def _source(side: Side) -> Source:

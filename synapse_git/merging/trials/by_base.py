@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.merging.conflict import Conflict, Gap, Party
+from synapse_git.merging.breaks.time_limit import TimeLimit
+from synapse_git.merging.conflict import Conflict, Gap, LeftOut, Party
 from synapse_git.merging.trials import breaks, search, sides
 from synapse_git.merging.trials.sides import Side
 from synapse_git.repo import earlier_tips, remotes
@@ -23,6 +24,7 @@ class Result(NamedTuple):
     gaps: list[Gap]
     sides: dict[Party, Side]
     breaks: list[Conflict]
+    left_out: list[LeftOut]
 
 
 def target(here: Checkout, known: Bases, line: Mainline) -> Side:
@@ -58,16 +60,19 @@ def find(
     readable = [side for side in given if not side.problem]
     groups = [(into, readable)] if into else _grouped(here, known, readable)
     by_party = {side.party: side for side in (*given, *(base for base, _ in groups))}
+    limit, left_out = TimeLimit(), list[LeftOut]()
     for base, members in groups:
         found = search.find(here, base, members, concerns, by_forge=by_forge)
-        for conflict in (*found.conflicts, *breaks.find(here, known, base, members, concerns)):
+        broken, unfinished = breaks.find(here, known, base, members, concerns, limit)
+        left_out += unfinished
+        for conflict in (*found.conflicts, *broken):
             is_guess = not into and _may_never_meet(known, by_party[conflict.ours], by_party[conflict.theirs])
             marked = msgspec.structs.replace(conflict, caveat="unclear_base") if is_guess else conflict
             conflicts.setdefault((conflict.ours, conflict.theirs, bool(conflict.breaks)), marked)
         gaps |= {gap.side: gap for gap in found.gaps}
     with_files = [conflict for conflict in conflicts.values() if conflict.files]
     with_breaks = [conflict for conflict in conflicts.values() if conflict.breaks]
-    return Result(with_files, [*gaps.values()], by_party, with_breaks)
+    return Result(with_files, [*gaps.values()], by_party, with_breaks, left_out)
 
 
 def _may_never_meet(known: Bases, ours: Side, theirs: Side) -> bool:

@@ -1,18 +1,22 @@
 """A scratch repository that borrows a real project's objects, and the breaks between two of its commits."""
 
+import math
 import os
+import sys
 import tempfile
 from contextlib import closing, contextmanager
 from pathlib import Path
 
 from synapse_git.merging.attributes import Attributes
+from synapse_git.merging.breaks import time_limit
 from synapse_git.merging.breaks.finder import Finder
+from synapse_git.merging.breaks.time_limit import TimeLimit
 from synapse_git.merging.conflict import Party
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.comparison import Comparison
 from synapse_git.merging.outlines.contents import Contents
 from synapse_git.merging.outlines.sides import LocalSide, Source
-from synapse_git.repo import bases
+from synapse_git.repo import bases, git
 from synapse_git.repo.git_objects import GitObjects
 from tests.support.box import Box
 
@@ -40,7 +44,12 @@ class Replay:
         """Between two branches that began at ``base``."""
         comparison = Comparison(self._graph, self._contents, self._origins, base, str(self.box.cwd))
         sides = [LocalSide(self._graph, self._contents, _source(tip), base) for tip in (ours, theirs)]
-        return self._finder.between(comparison, *sides) if self._finder.may_break(comparison, *sides) else ()
+        self._finder.restart(TimeLimit())
+        with git.deadline(3600):
+            found = self._finder.between(comparison, *sides) if self._finder.may_break(comparison, *sides) else ()
+        for pair in self._finder.left_out.values():
+            print(f"{ours:.10} and {theirs:.10} were left out: {pair.why}", file=sys.stderr)
+        return found
 
     def merge(self, ours, theirs):
         """The tree of Git's merge, and the files that conflict in it."""
@@ -62,5 +71,6 @@ def of(repository):
         borrowed = box.done("git", "-C", repository, "rev-parse", "--path-format=absolute", "--git-path", "objects")
         box.write(".git/objects/info/alternates", borrowed)
         os.environ.update(box.env)
+        time_limit.PAIR_S = time_limit.SEARCH_S = math.inf  # a busy machine must not change what is found
         with closing(GitObjects(str(box.cwd / ".git"))) as objects:
             yield Replay(box, repository, objects)

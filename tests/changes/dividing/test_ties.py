@@ -163,6 +163,25 @@ def test_each_can_append_an_object_to_json(box):
         ),
         ("gross", {"lib/a.ts": "x;|A+export function gross() {}", "b.ts": "B+import { gross } from './lib';|y;"}),
         ("Card", {"ui/Card.tsx": "A+export default 1;", "b.tsx": "B+import C from '@/ui/Card';|let y;"}),
+        (
+            "Card",
+            {
+                "tsconfig.json": '{"compilerOptions": {"paths": {"@ui/*": ["ui/*"]}}}',
+                "ui/Card.tsx": "A+export default 1;",
+                "b.tsx": "B+import C from '@ui/Card';|let y;",
+            },
+        ),
+        (
+            "gross",
+            {
+                "package.json": '{"workspaces": ["p"]}',
+                "p/package.json": '{"name": "core"}',
+                "p/index.ts": "export * from './a';",
+                "p/a.ts": "x;|A+export function gross() {}",
+                "b.ts": "B+import { gross } from 'core';|y;",
+            },
+        ),
+        ("cart", {"go.mod": "module shop", "cart/a.go": "A+package cart", "b.go": 'package b|B+import _ "shop/cart"'}),
         ("b.css", {"b.css": "A+a {}", "b.js": "B+import './b.css';|let y;"}),
         ("gross", {"a.rs": "impl A {|A+fn gross() {}|}", "b.rs": "fn y() {|B+assert!(a.gross());|}"}),
         ("fs", {"a.js": "A+import fs from 'fs';|let x;|let y;|B+fs.sync();"}),
@@ -184,6 +203,7 @@ def test_a_part_may_not_use_a_name_that_it_leaves_undefined(box, name, files):
     "files",
     [
         {"a.py": "x = 1|A+def join(): ...", "b.py": "B+from os.path import join|y = 1|B+join()"},
+        {"x/a.ts": "x;|A+export let gross;", "a.ts": "export let gross;", "b.ts": "B+import { gross } from './a';|y;"},
         {"a.py": "A+import re|x = 1", "b.py": "import re|B+y = re.I"},
         {"a.py": "def f():|A+    total = 1|    pass", "b.py": "y = 1|B+cart.total"},
         {"a.py": "class A:|    x = 1|A+    def get(self): ...", "b.py": "y = 1|B+y.get()"},

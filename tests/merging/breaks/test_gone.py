@@ -146,9 +146,9 @@ PLAIN_CALL = {"cart.py": PY + "\n\ntotal(1)\n"}
         ({}, {"cart.py": WITHOUT + "total = other\n"}, IMPORT, []),
         ({}, {"cart.py": "def other(:\n"}, IMPORT, []),
         ({"cart.py": "\ufeff" + PY}, {"cart.py": "\ufeff" + WITHOUT}, IMPORT, [("gone", "total", "new.py")]),
-        # Any other use needs the name to be gone from all code.
-        ({"a.py": "x.total\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, []),
-        ({"a.py": "total(:\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, []),
+        # The word in another file binds nothing.
+        ({"a.py": "x.total\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, [("gone", "total", "cart.py")]),
+        ({"a.py": "total(:\n"}, {"cart.py": WITHOUT}, PLAIN_CALL, [("gone", "total", "cart.py")]),
         ({"a.py": "# total\n", "a.js": "total"}, {"cart.py": WITHOUT}, PLAIN_CALL, [("gone", "total", "cart.py")]),
         ({"a.py": "def max(): ...\n\nb = 1\n"}, {"a.py": "b = 1\n"}, {"a.py": "def max(): ...\n\nb = 1\nmax()\n"}, []),
         # An import that was there, and a use that was.
@@ -354,7 +354,12 @@ def test_an_old_line_with_the_text_of_the_new_use_is_not_listed(box):
     ],
 )
 def test_a_sibling_of_a_deleted_file_may_satisfy_the_import(box, deleted, kept, added, breaks):
-    pair = Pair(box, {deleted: JS, kept: JS}, {deleted: None, added: ""}, {"a.ts": "import { total } from './cart';\n"})
+    pair = Pair(
+        box,
+        {deleted: JS, kept: JS},
+        {deleted: None, added: "export let total;\n"},
+        {"a.ts": "import { total } from './cart';\n"},
+    )
     assert bool(pair.breaks()) == bool(pair.breaks(machines=received(pair.send_one()))) == breaks
 
 

@@ -1,0 +1,180 @@
+"""Find the files of a project that an import names."""
+
+from __future__ import annotations
+
+import posixpath
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache, cached_property
+
+from synapse_git.languages import parsers
+from synapse_git.languages.imports import manifests
+from synapse_git.languages.imports.javascript import JavaScriptResolver
+from synapse_git.languages.imports.project_files import JVM_ENDINGS, ProjectFiles, directories, join
+
+SOURCE_ROOTS = ("src", "lib")
+_CRATE_ROOTS = ("lib.rs", "main.rs")
+
+
+class Resolver:
+    """For one version of a project. Methods may raise `CheckoutError`."""
+
+    def __init__(self, files: ProjectFiles) -> None:
+        self._files = files
+        self._javascript = JavaScriptResolver(files, self._named)
+        self.resolve = cache(self._resolve)
+        self.go_package = cache(self._go_package)
+
+    def _resolve(self, importer: str, module: str) -> tuple[str, ...]:
+        """The files of ``module``, as ``importer`` spells it. None for one outside of the project.
+
+        A module of Go is a package, and one of Java a class. Rust's ``::`` is given as a dot.
+        """
+        match parsers.family(importer):
+            case "Python":
+                return self._in_python(importer, module)
+            case "JavaScript":
+                return tuple(self._javascript.resolve(importer, module))
+            case "Go":
+                return self._in_go(importer, module)
+            case "Rust":
+                return self._in_rust(importer, module)
+        return self._in_java(importer, module)
+
+    def _existing(self, *paths: str) -> tuple[str, ...]:
+        return tuple(filter(self._files.has, paths))
+
+    def _named(self, name: str) -> Sequence[str]:
+        """The landmarks of one name. A package of Python is called ``NAME/__init__.py``."""
+        return self._existing(*self._landmarks.get(name, ()))
+
+    @cached_property
+    def _landmarks(self) -> Mapping[str, Sequence[str]]:
+        index: dict[str, list[str]] = {}
+        for path in sorted(set(self._files.landmarks())):
+            count = 2 if path.endswith("/__init__.py") else 1
+            index.setdefault("/".join(path.split("/")[-count:]), []).append(path)
+        return index
+
+    # ---- Python ----
+
+    def _in_python(self, importer: str, module: str) -> tuple[str, ...]:
+        if module.startswith("."):
+            return self._python_file(relative_target(importer, module))
+        top = module.partition(".")[0]
+        if top in sys.stdlib_module_names:
+            return ()
+        for root in self._python_roots(importer, top):
+            if root and self._files.has(f"{root}/__init__.py"):
+                continue  # what is inside of a package is imported by the package's name
+            found = self._python_file(join(root, *module.split(".")))
+            if found or self._python_file(join(root, top)):
+                return found
+        return ()
+
+    def _python_roots(self, importer: str, top: str) -> Iterator[str]:
+        """The directories that may be on the search path, the likeliest first."""
+        yield from directories(importer)
+        for directory in directories(importer):
+            for name in SOURCE_ROOTS:
+                yield join(directory, name)
+        for path in self._named(f"{top}/__init__.py"):
+            yield join(path, "../..")
+
+    def _python_file(self, target: str) -> tuple[str, ...]:
+        return self._existing(join(target, "__init__.py"), f"{target}.py")[:1]
+
+    # ---- Go ----
+
+    def _in_go(self, importer: str, module: str) -> tuple[str, ...]:
+        roots = dict(self._go_modules)
+        for directory in reversed([*directories(importer)]):  # the nearest go.mod decides
+            content = self._files.read(join(directory, "go.mod"))
+            for name, target in manifests.go_replacements(content).items():
+                roots[name] = join(directory, target)
+            if name := manifests.go_module(content):
+                roots[name] = directory
+        for prefix in (module, *directories(module)):
+            # Without any go.mod, the project may be at any place in GOPATH.
+            if prefix in roots or (not roots and prefix not in (module, "")):
+                directory = join(roots.get(prefix, ""), f".{module.removeprefix(prefix)}")
+                paths = [path for path in self.go_package(directory) if not path.endswith("_test.go")]
+                if paths:
+                    return tuple(paths)
+        return ()
+
+    @cached_property
+    def _go_modules(self) -> Mapping[str, str]:
+        modules = {}
+        for path in self._named("go.mod"):
+            if name := manifests.go_module(self._files.read(path)):
+                modules[name] = posixpath.dirname(path)
+        return modules
+
+    def _go_package(self, directory: str) -> tuple[str, ...]:
+        """The Go files in a directory, with the tests."""
+        paths = {path for path in self._files.in_directory(directory) if path.endswith(".go")}
+        return self._existing(*sorted(paths))
+
+    # ---- Rust ----
+
+    def _in_rust(self, importer: str, module: str) -> tuple[str, ...]:
+        if module == "self":
+            return (importer,)
+        own = importer.removesuffix(".rs")
+        if posixpath.basename(importer) in (*_CRATE_ROOTS, "mod.rs"):
+            own = posixpath.dirname(importer)
+        head, *rest = module.split(".")
+        if head == "crate":
+            place = next(filter(self._is_crate_root, directories(importer)), own)
+        elif head in ("self", "super") or self._rust_files(join(own, head)):
+            place, rest = own, [head, *rest]
+        elif head in self.crates:
+            place = self.crates[head]
+        else:
+            return ()
+        for segment in rest:
+            place = join(place, {"self": ".", "super": ".."}.get(segment, segment))
+        return self._rust_files(place)
+
+    @cached_property
+    def crates(self) -> Mapping[str, str]:
+        """The source directory of each of the project's crates."""
+        crates = {}
+        for path in self._named("Cargo.toml"):
+            for name in manifests.crate_names(self._files.read(path)):
+                crates[name] = join(path, "../src")
+        return crates
+
+    def _is_crate_root(self, directory: str) -> bool:
+        has_root_file = any(self._files.has(join(directory, name)) for name in _CRATE_ROOTS)
+        return has_root_file or posixpath.basename(directory) == "src"
+
+    def _rust_files(self, place: str) -> tuple[str, ...]:
+        inside = [join(place, name) for name in ("mod.rs", *_CRATE_ROOTS)]
+        return self._existing(f"{place}.rs", *inside)
+
+    # ---- Java ----
+
+    def _in_java(self, importer: str, module: str) -> tuple[str, ...]:
+        """A class without a package is looked for in that of the importer."""
+        package, _, name = module.rpartition(".")
+        beside = []
+        if not package:
+            beside = [posixpath.dirname(importer)]
+            if declared := self._files.declarations(importer):
+                package = declared.package
+        found = []
+        for ending in JVM_ENDINGS:
+            for path in self._named(name + ending):
+                directory = posixpath.dirname(path)
+                if directory in beside or f"/{directory}".replace("/", ".").endswith(f".{package}"):
+                    found.append(path)
+        return tuple(found)
+
+
+def relative_target(importer: str, module: str) -> str:
+    """The path that a relative import of Python names, without an ending."""
+    name = module.lstrip(".")
+    parents = [".."] * (len(module) - len(name) - 1)
+    return join(posixpath.dirname(importer), *parents, *name.split("."))

@@ -1,0 +1,86 @@
+"""The files that a merge of two sides would have. Declarations are merged, and no text."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import cache, partial
+
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.languages.symbols import Declarations
+from synapse_git.merging.breaks.removals import Remover
+from synapse_git.merging.breaks.side_code import FileChange, SideCode
+from synapse_git.merging.outlines import directory_renames
+
+
+class MergedFiles:
+    """A `ProjectFiles`: those of ``user`` with the changes of ``remover``."""
+
+    def __init__(self, remover: Remover, user: SideCode) -> None:
+        self._remover = remover
+        self._side = remover.side
+        self._user = user
+        self._carried: dict[str, str] = {}
+        self._new_directory = cache(partial(directory_renames.new_name, user.code.contents, self._side))
+
+    def place(self, change: FileChange) -> str:
+        """Where the merge has a file of the user. '' if it is deleted, which Git reports itself."""
+        if self._is_deleted(change.old_path):
+            file = self._side.file(change.old_path)
+            return from_wire(file.renamed) if file else ""
+        directory, name = posixpath.split(change.path)
+        if not self._new_directory(directory):
+            return change.path
+        path = posixpath.normpath(posixpath.join(self._new_directory(directory), name))
+        self._carried[path] = change.path
+        return path
+
+    def has(self, path: str) -> bool:
+        if self._is_deleted(path):
+            return False
+        return self._is_added(path) or self._user.has(path)
+
+    def read(self, path: str) -> bytes:
+        """Of a file that both have changed, this is the remover's version."""
+        theirs = self._remover.read(path) if path in self._side.paths else None
+        return self._user.read(path) if theirs is None else theirs
+
+    def in_directory(self, directory: str) -> Iterable[str]:
+        added = [path for path in self._side.added if posixpath.dirname(path) == directory]
+        return [*self._user.in_directory(directory), *added]
+
+    def landmarks(self) -> Iterable[str]:
+        return [*self._user.landmarks(), *self._side.added]
+
+    def declarations(self, path: str) -> Declarations | None:
+        if self._is_added(path) and (file := self._side.file(path)) and file.renamed:
+            path = from_wire(file.renamed)
+        change = self._user.change(self._carried.get(path, path))
+        ours = self._user.after(change)
+        if change.old_path not in self._side.paths:
+            return ours
+        base, theirs = self._remover.versions(change.old_path)
+        if base is None or ours is None or theirs is None:
+            return None
+        before = {definition.binding for definition in base.definitions}
+        dropped = before - {definition.binding for definition in theirs.definitions}
+        definitions = [added for added in theirs.definitions if added.binding not in before]
+        for definition in ours.definitions:
+            if definition.binding not in dropped or definition.row in change.lines.added_rows:
+                definitions.append(definition)
+        return replace(
+            theirs,
+            definitions=tuple(definitions),
+            imports=theirs.imports | (ours.imports - base.imports),
+            wildcards=theirs.wildcards | (ours.wildcards - base.wildcards),
+            implicit=theirs.implicit | (ours.implicit - base.implicit),
+            has_every_name=theirs.has_every_name or ours.has_every_name,
+            has_unknown_exports=theirs.has_unknown_exports or ours.has_unknown_exports,
+        )
+
+    def _is_added(self, path: str) -> bool:
+        return path in self._side.paths and self._side.letter(path) == "A"
+
+    def _is_deleted(self, path: str) -> bool:
+        return path in self._side.paths and self._side.letter(path) == "D"
