@@ -1,7 +1,8 @@
-"""The oracles: mypy for Python, `tsc` for JavaScript, and Go's own type checker. `tsc` and `go` must be on PATH."""
+"""The oracles: mypy for Python, TypeScript's for it and JavaScript, and Go's own. `tsc` and `go` must be on PATH."""
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -31,6 +32,8 @@ def errors(root, path, name):
             command = [sys.executable, "-m", "mypy", *_MYPY, f"--cache-dir={_SCRATCH.name}", path]
         case ".js":
             command = ["tsc", *_TSC, path]
+        case ".ts" | ".tsx":
+            command = ["node", Path(__file__).with_name("typecheck.js"), shutil.which("tsc", path=_ENV["PATH"]), path]
         case ".go":
             command = [_go_checker(), os.path.dirname(path) or "."]
         case _:

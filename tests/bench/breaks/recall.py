@@ -14,12 +14,19 @@ from tests.bench.breaks import checkers, replay
 
 MAX_CASES = int(os.environ.get("CASES", "30"))
 # The first group is there for a method, and the second is the name.
+TYPESCRIPT = re.compile(r"^()(?:export )?(?:function|const|class|type|interface|enum) (\w{4,})\b", re.MULTILINE)
 DEFINITIONS = {
+    ".ts": TYPESCRIPT,
+    ".tsx": TYPESCRIPT,
     ".py": re.compile(r"^(    )?(?:def|class) ([A-Za-z_]\w{3,})(?<!__)\b", re.MULTILINE),
     ".js": re.compile(r"^(?:function |exports\.|(\w+\.)(?=\w+ = function))(\w{4,})\b(?=\(| =)", re.MULTILINE),
     ".go": re.compile(r"^(?:func (\([^)]*\) )?|type )(\w{4,})\b", re.MULTILINE),
 }
 COLUMNS = ("top-level names", "found", "methods", "methods found")
+
+
+def of_language(extension):
+    return ["*.ts", "*.tsx"] if extension.startswith(".ts") else [f"*{extension}"]
 
 
 def choose(project, commit, parent, chance):
@@ -30,7 +37,12 @@ def choose(project, commit, parent, chance):
     path = chance.choice(paths)
     extension = os.path.splitext(path)[1]
     lines = project.git(
-        "grep", "-hE", r"^(    )?(def|class|func|type|function) |^\w+\.\w+ =", parent, "--", f"*{extension}"
+        "grep",
+        "-hE",
+        r"^(    )?(def|class|func|type|function|export|const|interface|enum) |^\w+\.\w+ =",
+        parent,
+        "--",
+        *of_language(extension),
     )
     defined = DEFINITIONS[extension].findall(lines)
     counts = Counter(name for _, name in defined)
@@ -42,9 +54,10 @@ def choose(project, commit, parent, chance):
 
 def rename(project, parent, name, extension):
     project.check_out(parent)
-    for path in project.git("grep", "-lwF", name, "--", f"*{extension}").splitlines():
+    for path in project.git("grep", "-lwF", name, "--", *of_language(extension)).splitlines():
         file = project.box.cwd / path
-        file.write_bytes(re.sub(rb"\b%s\b" % name.encode(), b"%sNew" % name.encode(), file.read_bytes()))
+        # No file is renamed, so the path of an import keeps the word.
+        file.write_bytes(re.sub(rb"(?<!/)\b%s\b" % name.encode(), b"%sNew" % name.encode(), file.read_bytes()))
     project.git("add", "-u")
     return project.git("commit-tree", "-p", parent, "-m", "rename", project.git("write-tree"))
 
