@@ -36,7 +36,7 @@ def _base_is_not_clear(world: World, finding: Finding) -> bool:
 
 def _diff_shows_a_whole_file(world: World, finding: Finding) -> bool:
     """The file is filtered or deleted, and the diff names its other writers."""
-    if finding.kind != "a diff has another's change":
+    if finding.kind not in ("a diff has another's change", "doubt without a cause"):
         return False
     for path, status in _SHARED_FILE.findall(finding.said):
         is_filtered = "filter=" in world.attributes.rule and path.endswith(".txt")

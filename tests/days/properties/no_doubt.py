@@ -7,7 +7,7 @@ during a program that could write anything. The steps that do either record it h
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from tests.days import marks
 from tests.days.day import Day
@@ -61,11 +61,12 @@ def check_turn(day: Day, turn: Turn, listed: dict) -> None:
         day.exempt(Exemption.DOUBT)
 
 
-def check_diff(day: Day, changes: Marks, said: str) -> None:
-    """``changes``: those that ``diff`` gives to one writer or another."""
-    certain = without_doubtable(day, changes)
-    if certain or not day.facts.doubtable:
-        day.fail(_KIND, f"diff doubts {marks.show(certain)}", said)
+def check_diff(day: Day, changes: Mapping[str, set[str]], said: str) -> None:
+    """``changes``: those that ``diff`` gives to one writer or another, each with its files."""
+    if not day.facts.doubtable:
+        day.fail(_KIND, f"diff doubts {marks.show(frozenset(changes))}", said)
+    for change in sorted(without_doubtable(day, changes)):
+        day.fail(_KIND, f"diff doubts {change}", said, changes[change])
 
 
 def check_undo(day: Day, turn: Turn, answer: dict) -> None:

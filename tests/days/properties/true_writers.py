@@ -93,7 +93,7 @@ def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
         changes = _signed(patches.net_change(patch))
         said = "\n".join([name, *map(json.dumps, row["files"]), patch])
         if " or " in name:
-            no_doubt.check_diff(day, changes, said)
+            no_doubt.check_diff(day, {change: paths_of(day, worktree, [change]) for change in changes}, said)
         else:
             check_exact(
                 day, "a diff", worktree, Request({name}), changes - _rewritten(day, worktree, name, changes), said
