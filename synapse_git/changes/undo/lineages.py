@@ -182,7 +182,10 @@ class Lineages:
         def may_follow(creation: Stored) -> bool:
             if not self._may_follow(creation, deletion):
                 return False
-            return self._is_in_head(creation.path) if is_committed else self.has_same_head(creation)
+            if is_committed:
+                return self._is_in_head(creation.path)
+            # The rename of a file that HEAD never had is committed with its new name alone.
+            return self.has_same_head(creation) or not self._is_in_head(deletion.path)
 
         # If a rename is committed at once, the new file is never seen missing. Then only its content tells.
         equal = self._arrivals_by_blob.get(old.blob, ())

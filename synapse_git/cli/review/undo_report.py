@@ -81,7 +81,8 @@ def changes(answer: Mapping[str, Any]) -> list[Offer]:
 
 def left_rows(context: Context, work: Work, writer: str, left: Sequence[Row]) -> list[str]:
     """Each place with the reason why it stays."""
-    return _limited([f"  {_place(place)}: {_why(context, work, writer, place)}" for place in left])
+    rows = [f"  {_place(place)}: {_why(context, work, writer, place)}" for place in left]
+    return _limited(list(dict.fromkeys(rows)))  # two files may have had one name
 
 
 def _unchecked_note(paths: Sequence[repo_paths.WirePath]) -> list[str]:

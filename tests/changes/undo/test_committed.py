@@ -185,3 +185,13 @@ def test_a_committed_file_with_content_that_its_filter_strips_is_undone_by_force
     assert [place.why for place in undo(repo).left] == ["filtered"]
     undo(repo, force=True)
     assert repo.read("f") == numbered()
+
+
+def test_a_committed_rename_of_an_untracked_file_is_not_half_undone(box):
+    repo = Recorded(box, {"f": numbered()})
+    repo.run("you", "echo 'a draft' >draft")
+    repo.begin_turn("ana")
+    repo.run("ana", "mv draft final")
+    repo.run("ana", "git add final; git commit -qm turn")
+    assert [place.why for place in repo.undo("ana", turn=1).left] == ["committed"]
+    assert not repo.git("status", "--porcelain")
