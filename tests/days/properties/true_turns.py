@@ -22,13 +22,19 @@ def watch(day: Day, act: Act) -> None:
         turn.withdrawn |= act.removed & turn.wrote & committed
         turn.removed |= act.removed - turn.wrote
         turn.wrote = (turn.wrote - act.removed) | act.added
-        turn.moved |= act.moved
+        turn.moved |= act.moved | _moved_in_the_index(day, act)
         turn.either |= act.touched & act.before.worktrees[act.root].copies
     elif act.kind in (Kind.DISCARD, Kind.PRODUCT):
         turn.either |= act.touched
     elif act.kind is Kind.RESOLVE:
         worktree = act.before.worktrees[act.root]
         turn.either |= marks.union(worktree.files.get(path, marks.NONE) for path in worktree.unmerged)
+
+
+def _moved_in_the_index(day: Day, act: Act) -> marks.Marks:
+    """``git mv`` also moves the staged version, which a checkout may write into the file later."""
+    before, after = act.before.worktrees[act.root].index, act.after.worktrees[act.root].index
+    return marks.union(day.oracle.marks(before[path]) for path in before.keys() - after.keys())
 
 
 def check_diff(day: Day, turn: Turn) -> None:
