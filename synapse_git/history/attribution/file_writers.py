@@ -240,7 +240,10 @@ class Inquiry:
         calls = [self._calls[suspect.agent, suspect.call] for suspect in finding.suspects]
         last = max(calls, key=lambda call: call.began)
         kinds = {suspect.step.kind for suspect in finding.suspects}
-        is_named = any(_names(call, self._changed.path) for call in calls) and finding.evidence >= Evidence.TARGET
+        path = self._changed.path
+        # The files of a `git mv` are known only to its step.
+        is_target = any(suspect.step.has_target(path) for suspect in finding.suspects)
+        is_named = (is_target or any(_names(call, path) for call in calls)) and finding.evidence >= Evidence.TARGET
         # A script that replaces an ignored file such as `.env` has to stay a guess, or it would lose nothing.
         is_in_text = finding.evidence >= Evidence.WORDS and Kind.SCRIPT in kinds and not self._changed.ignored
         doubt = self._doubt_about(finding)

@@ -89,6 +89,9 @@ class Calls:
         destructive = has_distant_calls and is_destructive(reading, self._store.blobs)
         tracked, at = reading.base is not None, reading.changed_at
         owners = reading.old.ownership.owners if reading.old else NOBODY
+        was_typed = not all(owner.is_probable for owner in owners)
+        if scopes and was_typed and reading.mode and not tracked:
+            tracked = reading.path in tree.added()  # as after `git mv`
         changed = Changed(
             full,
             tracked,

@@ -187,3 +187,13 @@ def test_a_save_while_a_dev_server_runs_is_left(box, clone):
     clone.sh(SAVE)
     box.done("synapse-git", "undo", "--last")
     assert clone.shown() == ["+MINE", "+NOTES"]
+
+
+@pytest.mark.parametrize(("command", "writer"), [("go build ./...", "claude-1 or you"), ("pytest", "you")])
+def test_a_save_in_a_file_that_git_has_moved_counts_as_under_its_old_name(box, clone, command, writer):
+    clone.agent.event("UserPromptSubmit", prompt="move it")
+    clone.agent.run("git mv docs/guide.md docs/moved.md")
+    clone.agent.event("Stop")
+    play(clone, command, save="echo MINE >>docs/moved.md")
+    rows = box.synapse("diff", "--json").json()["writers"]
+    assert [row["writer"] for row in rows if "+MINE" in row["patch"]] == [writer]
