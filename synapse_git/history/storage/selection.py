@@ -47,7 +47,9 @@ _DEPENDENCIES = (
     *("_deps", "deps", ".cache", "Caches", ".cargo", ".terraform", ".build", "Pods", "Carthage", "DerivedData"),
 )
 # What agents and editors make for a moment while they save a file, and so does `recover`.
-_TEMPORARY = re.compile(r".+\.tmp\.\d+\.\w+|\..+\.sw[a-px]|4913|\.#.+|.+___jb_(tmp|old)___|.+\.recovered-\d+")
+_TEMPORARY = re.compile(
+    r".+\.tmp\.\d+\.\w+|.+\.[0-9a-f]{12}\.tmp|\..+\.sw[a-px]|4913|\.#.+|.+___jb_(tmp|old)___|.+\.recovered-\d+"
+)
 # Temporary directories of ours. They land in the checkout where no other place is writable.
 _OUR_TEMPORARY = re.compile(r"(^|/)synapse-(doctor|git-merge)-\w{8}(/|$)")
 _PLAIN_NAME = re.compile(r"[^/\\\[]+")

@@ -175,3 +175,15 @@ def test_a_subagent_hears_once_that_it_is_in_another_worktree_without_a_cd(box, 
     assert f"go back:  cd {repo}" in heard(other)
     assert "go back" not in heard(other, f"cd {repo}")
     assert "go back" not in heard(repo)
+
+
+def test_an_edit_is_qwens_although_its_temporary_file_was_seen(box, repo, sender):
+    qwen = sender(MARKS["qwen"], "qwen")
+    content = "total = sum(prices)\n"
+    qwen.before("write_file", {"file_path": f"{repo}/src/a.py", "content": content})
+    temporary = repo / "src/a.py.80cd0bc56c30.tmp"
+    temporary.write_text(content)
+    assert writers(box, repo) == set()
+    temporary.rename(repo / "src/a.py")
+    qwen.send("PostToolUse", **qwen.call)
+    assert writers(box, repo) == {"qwen"}
