@@ -9,11 +9,11 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
+from synapse_git.agents.own_hooks import LAUNCHER, SCRIPT_START
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import digests, files, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
-from synapse_hooks.agents.hook_commands import LAUNCHER
 from synapse_hooks.agents.json_hooks import JsonHooks
 from synapse_hooks.git import hook_files
 
@@ -207,7 +207,7 @@ class Script:
 
     def state(self, text: str) -> str:
         text = text.removeprefix("\ufeff").replace("\r\n", "\n")  # as an editor or Git's autocrlf may leave it
-        if text.strip() and not text.startswith("// Hook of synapse-git, version "):
+        if text.strip() and not text.startswith(SCRIPT_START):
             raise CheckoutError("it is not ours")
         # An upgrade tries each agent on each recorded file, and must not replace one agent's plugin with another's.
         if text.strip() and not re.search(rf"\b{self._harness}\b", text):

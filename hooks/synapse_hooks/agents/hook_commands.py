@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from synapse_git.agents.agent_program import AgentProgram, Entry
+from synapse_git.agents.own_hooks import LAUNCHER
 from synapse_git.client.hook_protocol import WAIT
 
-# The file that every agent starts, under a path that is spelled alike on every machine: a project can track it, and an
-# agent that asks its user to trust a command asks once. Where the program is missing nothing happens.
-LAUNCHER = "agent-hook"
 _FILE = f'"${{XDG_DATA_HOME:-$HOME/.local/share}}/synapse-git/{LAUNCHER}"'
 # The hook that waits for a comment ends with its session or the next turn, which may be after a holiday.
 _WAIT_TIMEOUT_S = 21 * 86_400
@@ -28,8 +26,3 @@ def entries(program: AgentProgram) -> dict[str, list[Entry]]:
 def command(name: str, event: str) -> str:
     """What an agent hands to its shell."""
     return f"[ ! -x {_FILE} ] || exec {_FILE} {name} {event}"
-
-
-def is_ours(text: object, name: str) -> bool:
-    """Is this a command of ours, of whatever version?"""
-    return isinstance(text, str) and f'/synapse-git/{LAUNCHER}" {name} ' in text

@@ -9,6 +9,7 @@ from typing import Any
 
 from synapse_git import __version__
 from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.agents.own_hooks import LAUNCHER
 from synapse_git.agents.programs import PROGRAMS, claude
 from synapse_git.base import files, layout, repo_paths
 from synapse_git.base.errors import CheckoutError
@@ -25,7 +26,6 @@ from synapse_hooks.agents.configuration import (
     launcher_works,
     records,
 )
-from synapse_hooks.agents.hook_commands import LAUNCHER
 from synapse_hooks.agents.json_hooks import JsonHooks
 
 CHECKOUT, PROJECT, USER = "checkout", "project", "user"

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from synapse_git.agents import own_hooks
 from synapse_git.agents.agent_program import BYTE_ORDER_MARK, COMMENTS, TRAILING_COMMAS
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base.errors import CheckoutError
@@ -99,11 +100,7 @@ class JsonHooks:
 
     def owns(self, entry: Any) -> bool:
         """Is this an entry of ours, of whatever version?"""
-        if isinstance(entry, dict):
-            return any(map(self.owns, entry.values()))
-        if isinstance(entry, list) and len(entry) == 1:
-            return self.owns(entry[0])
-        return hook_commands.is_ours(entry, self._harness)
+        return own_hooks.is_our_entry(entry, self._harness)
 
     def _listed(self, text: str) -> dict[str, Any]:
         try:

@@ -10,6 +10,7 @@ import os
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.agents import own_hooks
 from synapse_git.base import repo_paths
 from synapse_git.history.recovery import databases
 from synapse_git.history.storage import selection
@@ -86,7 +87,9 @@ def _add_ignored(root: str, main_root: str, ignored: list[str], found: OwnFiles)
 
 
 def _is_disposable_file(root: str, main_root: str, path: str) -> bool:
-    return path.endswith(_DISPOSABLE_ENDINGS) or _has_twin(root, main_root, path)
+    if path.endswith(_DISPOSABLE_ENDINGS) or own_hooks.is_our_file(root, path):
+        return True
+    return _has_twin(root, main_root, path)
 
 
 def _has_twin(root: str, main_root: str, path: str) -> bool:

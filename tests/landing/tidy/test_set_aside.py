@@ -73,3 +73,15 @@ def test_a_worktree_that_has_landed_only_here_is_named_with_the_command_that_rem
     one = merged_with(project, ["out/results.csv"])
     assert "moved out to" in project.sh(tidy(project)["one"].partition("now: ")[2])
     assert not one.exists()
+
+
+def test_our_own_hooks_keep_no_worktree_but_the_users_settings_beside_them_do(project):
+    one = merged_with(project, [])
+    project.box.done("synapse-git", "agents", "install", "claude", "cursor", "opencode", cwd=one)
+    file = one / ".claude/settings.local.json"
+    ours = file.read_text()
+    for edited in (ours.replace("{", '{"model": "x",', 1), ours.replace("[", '[{"command": "lint"},', 1)):
+        file.write_text(edited)
+        assert "nowhere else: .claude/settings.local.json\n" in project.sh("synapse-git tidy") + "\n"
+    file.write_text(ours)
+    assert "removed one" in project.sh("synapse-git tidy")

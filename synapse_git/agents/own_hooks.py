@@ -1,0 +1,49 @@
+"""Recognize the hooks that any release of ours has put into a coding agent's settings."""
+
+from __future__ import annotations
+
+import json
+
+from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.agents.programs import PROGRAMS
+from synapse_git.base import files
+
+# The file that every agent starts, under a path that is spelled alike on every machine: a project can track it, and an
+# agent that asks its user to trust a command asks once. Where the program is missing nothing happens.
+LAUNCHER = "agent-hook"
+SCRIPT_START = "// Hook of synapse-git, version "
+_MAX_FILE_BYTES = 1 << 20
+
+
+def is_our_entry(entry: object, name: str) -> bool:
+    """Does this JSON value hold our command for the agent ``name``, and no other hook?"""
+    if isinstance(entry, dict):
+        return any(is_our_entry(value, name) for value in entry.values())
+    if isinstance(entry, list) and len(entry) == 1:
+        return is_our_entry(entry[0], name)
+    return isinstance(entry, str) and f'/synapse-git/{LAUNCHER}" {name} ' in entry
+
+
+def is_our_file(root: str, path: str) -> bool:
+    """Is it an agent's settings file with nothing but our hooks, which `agents install` can write again?"""
+    for program in PROGRAMS.values():
+        if path in (program.project, program.untracked):
+            try:
+                return _has_only_ours(files.read(f"{root}/{path}", _MAX_FILE_BYTES).decode(), program)
+            except (OSError, ValueError, RecursionError):  # also for a comment, which is the user's
+                return False
+    return False
+
+
+def _has_only_ours(text: str, program: AgentProgram) -> bool:
+    if program.script:
+        return text.startswith(SCRIPT_START)
+    match json.loads(text):
+        case {"hooks": dict(hooks), **others} if others.keys() <= {*program.root, *program.stamps}:
+            return all(_are_ours(entries, program.name) for entries in hooks.values())
+        case _:
+            return False
+
+
+def _are_ours(entries: object, name: str) -> bool:
+    return isinstance(entries, list) and all(is_our_entry(entry, name) for entry in entries)
