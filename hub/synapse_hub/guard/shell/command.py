@@ -60,6 +60,7 @@ class Command(NamedTuple):
     stages of its pipeline. For a redirection, the same of the command whose output it takes, and its words.
     ``order``: its place in the line, and which commands have succeeded if it runs.
     ``made_from``: if it runs in a worktree that ``synapse-git new`` is about to make, the checkout where that runs.
+    ``head``: the revision that names its own HEAD in that checkout.
     """
 
     words: list[Word]
@@ -71,6 +72,7 @@ class Command(NamedTuple):
     input: tuple[str, ...] = ()
     order: Order = Order()
     made_from: str = ""
+    head: str = "HEAD"
 
     @property
     def program(self) -> str:

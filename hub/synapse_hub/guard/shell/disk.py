@@ -28,7 +28,8 @@ class Disk:
 
     ``uncertain``: an earlier command may have made files that are not known. ``made_from``: for a file that the line
     writes, the files that its content is derived from. ``new_checkouts``: the tops of checkouts that the line makes.
-    ``originals``: for those of ``synapse-git new``, the checkouts that they are made from.
+    ``originals``: for those of ``synapse-git new``, the checkouts that they are made from. ``starts``: the
+    revisions at which they begin.
     """
 
     def __init__(self, budget: Budget) -> None:
@@ -38,6 +39,7 @@ class Disk:
         self._backups: dict[str, str] = {}
         self.new_checkouts: tuple[str, ...] = ()
         self.originals: dict[str, str] = {}
+        self.starts: dict[str, str] = {}
         self._directories = set[str]()
         self._names = defaultdict[str, set[str]](set)
         self._removed = set[str]()

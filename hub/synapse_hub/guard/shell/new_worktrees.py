@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
@@ -35,11 +36,12 @@ from synapse_hub.guard.shell.limits import Limit
 
 
 class IntoWorktree(NamedTuple):
-    """The change of directory by ``new BRANCH --at AT``. ``at`` is '' without that option."""
+    """The change of directory by ``new BRANCH --at AT --from START``. ``at`` is '' without that option."""
 
     branch: Word
     at: Word
     reuse: bool
+    start: Word
 
 
 def enter(directory: str, move: IntoWorktree, disk: Disk) -> str:
@@ -62,6 +64,7 @@ def enter(directory: str, move: IntoWorktree, disk: Disk) -> str:
     disk.new_checkouts += (path,)
     Limit.NEW_CHECKOUTS.check(len(disk.new_checkouts))
     disk.originals[path] = root
+    disk.starts[path] = move.start or UNKNOWN_REVISION
     disk.uncertain = True  # the worktree has files, so a `cd` or a `test` there may succeed
     return path
 
@@ -69,6 +72,13 @@ def enter(directory: str, move: IntoWorktree, disk: Disk) -> str:
 def made_from(directory: str, disk: Disk) -> str:
     """The checkout from which the line makes the worktree around ``directory``; '' for none."""
     return disk.originals.get(repo_paths.innermost(disk.originals, directory), "")
+
+
+def with_origin(command: Command, disk: Disk) -> Command:
+    """Add where its worktree comes from, if the line makes that."""
+    if top := repo_paths.innermost(disk.originals, command.directory):
+        return command._replace(made_from=disk.originals[top], head=disk.starts[top])
+    return command
 
 
 def of_branch(root: str, branch: str) -> str:
@@ -84,18 +94,29 @@ def of_branch(root: str, branch: str) -> str:
 
 def seen_from_original(step: Step, command: Command) -> Step:
     """Move a step that changes what all worktrees share to a checkout in which that can be looked up."""
-    effects = tuple(_shared(effect, command.directory) for effect in step.effects)
+    effects = tuple(_shared(effect, command) for effect in step.effects)
     if all(isinstance(effect, Unknown) for effect in effects):
         return step
     return Step(step.name, command.made_from, effects)
 
 
-def _shared(effect: Effect, directory: str) -> Effect:
+def _in_original(revision: str, command: Command) -> str:
+    """Spell a revision such as ``HEAD~2`` for the original checkout, whose HEAD may be another commit."""
+    if relative := re.fullmatch(r"(?:HEAD|@)([~^].*|)", revision):
+        return command.head + relative[1]
+    return revision
+
+
+def _shared(effect: Effect, command: Command) -> Effect:
     """`Unknown` replaces what concerns only the new worktree's own files or branch."""
     match effect:
-        case MovesBranch() | Configures() | PrunesWorktrees() | RunsAlias() | Administers() | Tidies():
+        case MovesBranch(to=to):
+            return replace(effect, to=_in_original(to, command))
+        case ForcePushes(source=source, branch=branch) if branch not in ("", UNKNOWN_REVISION):
+            return replace(effect, source=_in_original(source, command))
+        case Configures() | PrunesWorktrees() | RunsAlias() | Administers() | Tidies():
             return effect
-        case ForcePushes(branch=branch) | EndsPullRequest(branch) if branch not in ("", UNKNOWN_REVISION):
+        case EndsPullRequest(branch) if branch not in ("", UNKNOWN_REVISION):
             return effect
         case Pushes(refspecs=refspecs, mirrors=mirrors) if mirrors or set(refspecs) - {"HEAD", "@"}:
             return effect
@@ -104,7 +125,7 @@ def _shared(effect: Effect, directory: str) -> Effect:
         case TakesStash(entry, "pop"):
             return TakesStash(entry, "drop")  # its changes do not come back to the original
         case RemovesWorktree(name) if name.startswith("."):
-            return replace(effect, name=joined(directory, name))
+            return replace(effect, name=joined(command.directory, name))
         case TakesStash(verb="drop" | "clear") | RemovesWorktree() | Requires("clean worktree"):
             return effect
         case _:

@@ -576,7 +576,7 @@ class _Shell:
         order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
         command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
         if self._disk.originals:
-            command = command._replace(made_from=new_worktrees.made_from(directory, self._disk))
+            command = new_worktrees.with_origin(command, self._disk)
         self._line.commands.append(command)
         self._line.count_stage()
         if made := made_checkout(command):

@@ -142,7 +142,9 @@ def _started_by_us(words: list[Word]) -> Unwrapped | None:
         case ["alone", *command] if command:
             return Unwrapped(command, [*moves, directory, Move.INTO_PRIVATE_COPY], {})
         case ["new", branch, *command] if command:
-            worktree = IntoWorktree(branch, given.value("at"), "reuse" in given.options)
+            worktree = IntoWorktree(
+                branch, given.value("at"), "reuse" in given.options, given.values.get("from", "HEAD")
+            )
             return Unwrapped(command, [*moves, directory, worktree], {})
         case ["with", _, *command] if command:
             return Unwrapped(command, [*moves, "."], {})  # its -C only selects the repository of the lock

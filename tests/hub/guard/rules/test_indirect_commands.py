@@ -109,6 +109,14 @@ def test_a_command_in_a_new_worktree_is_judged_by_what_it_reaches(box, repo, pro
     expect(proposed, "ask", "synapse-git new x --reuse -- git reset --hard", "git synapse new --reuse main rm src/b.py")
 
 
+def test_head_in_a_new_worktree_is_the_commit_at_which_it_starts(box, repo, proposed):
+    push = "git push -f --no-verify origin HEAD:feat"
+    expect(proposed, "ask", f"synapse-git new x --from main -- {push}")
+    sh(box, repo, "git switch -q main")
+    expect(proposed, "allow", f"synapse-git new x --from feat -- {push}")
+    expect(proposed, "ask", f"synapse-git new x -- {push}")
+
+
 def test_a_command_under_a_lock_or_a_session_is_judged_like_itself(box, repo):
     sh(box, repo, "echo mine >>src/b.py")
     agent = SimulatedAgent(box, repo)
