@@ -83,8 +83,14 @@ def parse(values: Iterable[str]) -> tuple[Rule, ...]:
             rules.append(Rule(None))
         else:
             words = dict.fromkeys([value, *re.split(r"[\s,]+", value)])  # the whole may be a name with a space
-            rules += [Rule(Patterns.of([word.removeprefix("!")]), not word.startswith("!")) for word in words]
+            rules += map(_rule, words)
     return tuple(rules)
+
+
+def _rule(word: str) -> Rule:
+    if word.startswith("!"):
+        return Rule(Patterns.protecting([word[1:]]), shares=False)
+    return Rule(Patterns.of([word]))
 
 
 def _decide(rules: tuple[Rule, ...], path: str) -> Shared:

@@ -6,7 +6,7 @@ import fnmatch
 import os
 import re
 import stat
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import cache
 from typing import NamedTuple
 
@@ -56,6 +56,10 @@ _PLAIN_NAME = re.compile(r"[^/\\\[]+")
 _SCRATCH_CHECKOUT = re.compile(r"/synapse-doctor-\w{8}/\w+$")
 
 
+def _trimmed(pattern: str) -> str:
+    return pattern.strip().removeprefix("./").removesuffix("/**").rstrip("/")
+
+
 class Patterns(NamedTuple):
     """As in ``.gitignore``, but without ``!``, and one that ends in a slash matches a file too.
 
@@ -64,21 +68,36 @@ class Patterns(NamedTuple):
 
     names: re.Pattern[str]
     others: Callable[[str], bool] | None
+    whole_paths: re.Pattern[str] | None = None
 
     @classmethod
     def of(cls, patterns: Iterable[str]) -> Patterns:
         names, others = [], []
-        for given in patterns:
-            pattern = given.strip().removeprefix("./").removesuffix("/**").rstrip("/")
+        for pattern in map(_trimmed, patterns):
             if _PLAIN_NAME.fullmatch(pattern):
                 names.append(pattern)
             elif pattern and not pattern.startswith("!"):
                 others.append(pattern)
         return cls(_names(names), ignore_patterns.parse(others).match_file if others else None)
 
+    @classmethod
+    def protecting(cls, patterns: Collection[str]) -> Patterns:
+        """As `of`, but they also match as in earlier releases, where a star crossed slashes.
+
+        An upgrade must not begin to copy a secret, or to share a file that was exempt.
+        """
+        names, paths = [], []
+        for pattern in filter(None, map(_trimmed, patterns)):
+            for variant in (pattern, pattern.replace("**/", "")):
+                if "/" in variant:
+                    paths.append(variant.lstrip("/"))
+                else:
+                    names.append(variant)
+        return cls(_names(names), cls.of(patterns).others, _names(paths))
+
     def match(self, path: str) -> bool:
         directory, _, name = path.rpartition("/")
-        if self.names.match(name):
+        if self.names.match(name) or (self.whole_paths and self.whole_paths.match(path)):
             return True
         return self.others is not None and self.others(path) and not (directory and self.others(directory))
 
@@ -108,10 +127,7 @@ class Selection(NamedTuple):
         rebuildable = [*_REBUILDABLE.split(), *values(HISTORY_REBUILDABLE)]
         entry = config.last("core.excludesfile")
         ignore_file = entry.value if entry else ""
-        # Earlier releases read `keys/*.pem` at any depth. Such secrets must not be copied after an upgrade.
-        excluded = [re.sub(r"/\*(?!\*)", "/**/*", pattern) for pattern in values(HISTORY_EXCLUDE)]
-        excluded += [f"**/{pattern}" for pattern in excluded if pattern.startswith("*") and "/" in pattern]
-        return cls(Patterns.of(excluded), Patterns.of(rebuildable), ignore_file)
+        return cls(Patterns.protecting(values(HISTORY_EXCLUDE)), Patterns.of(rebuildable), ignore_file)
 
     def looks_rebuildable(self, root: str, directory: str) -> bool:
         """It is, if Git also ignores it."""

@@ -1,5 +1,6 @@
 """The patterns in settings match what Git's own would."""
 
+from synapse_git.history import sharing
 from synapse_git.history.storage.selection import Patterns, Selection
 
 PATHS = ["a/b.json", "a/c/b.json", "x/a/b.json", "x/y/a/c/d", "[id].ts", "i.ts"]
@@ -17,3 +18,12 @@ def test_an_excluded_pattern_also_covers_deeper_files(box):
     box.cwd = box.init("patterns")
     box.done("git", "config", "synapse.history.exclude", "a/*.json")
     assert [*filter(Selection.read(str(box.cwd)).excluded.cover, PATHS)] == PATHS[:2]
+
+
+def test_what_a_pattern_protected_in_earlier_releases_stays_protected(box):
+    box.cwd = box.init("patterns")
+    for pattern in ("config/*.yml", "config/secret*.yml", "config/**.yml", "conf*/db.yml"):
+        box.done("git", "config", "synapse.history.exclude", pattern)
+        assert Selection.read(str(box.cwd)).excluded.cover("config/secrets/db.yml"), pattern
+        (exception,) = sharing.parse([f"!{pattern}"])
+        assert exception.applies_to("config/secrets/db.yml"), pattern
