@@ -226,7 +226,8 @@ class Lineages:
         return (stored.entry.at_head or "").partition(" ")[2] == (entry.id if entry else "")
 
     def _texts(self, version: Version) -> list[bytes]:
-        return line_matching.split((self._versions.load(version) or MISSING).content or b"")
+        """Its lines without their ends, which Git may store otherwise than the file has them."""
+        return ((self._versions.load(version) or MISSING).content or b"").splitlines()
 
     @cached_property
     def _arrivals(self) -> list[Stored]:
