@@ -41,6 +41,11 @@ class Loss(NamedTuple):
     def reason(self) -> str:
         return self.entries[0].entry.reason
 
+    @property
+    def may_be_a_save(self) -> bool:
+        """May the person have edited these lines away while an agent's program ran?"""
+        return self.writer.is_doubtful and all(stored.entry.after.mode for stored in self.entries)
+
     def files(self) -> str:
         return texts.few([*map(repo_paths.show, self.paths)], 5)
 

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from tests.changes.turns.clone import Clone
+from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until_files_are_newer
@@ -197,3 +198,15 @@ def test_a_save_in_a_file_that_git_has_moved_counts_as_under_its_old_name(box, c
     play(clone, command, save="echo MINE >>docs/moved.md")
     rows = box.synapse("diff", "--json").json()["writers"]
     assert [row["writer"] for row in rows if "+MINE" in row["patch"]] == [writer]
+
+
+def test_a_correction_during_another_agents_build_is_not_reversed(box, clone):
+    clone.sh("git config synapse.watch.onConflict restore")
+    owner = SimulatedAgent(box, clone.root, "other")
+    owner.write("new.py", "kept = 1\nalso = 2\nprint(debug)\n")
+    call = clone.agent.begin("Bash", {"command": "go build ./..."})
+    until_files_are_newer(box)
+    clone.sh("perl -ni -e 'print unless /debug/' new.py")
+    clone.agent.end(call)
+    assert "ask first" in clone.agent.heard() and "ask first" in owner.heard_by_next_call()
+    assert "debug" not in read(clone, "new.py")

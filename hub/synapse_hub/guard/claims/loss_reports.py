@@ -155,6 +155,8 @@ class LossReports:
             entry.reason in (EDIT, REWIND) or entry.writer.seen or entry.rebased for entry in entries
         ):
             return False
+        if loss.may_be_a_save and not any(entry.removal for entry in entries):
+            return False  # it looks like a correction, which is final
         write = partial(automatic.put_back, history.store, one.recorder.tree.objects, loss)
         try:
             here = self._checkouts.at(loss.root)

@@ -89,6 +89,11 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
                 "That may be an accident, so ask the user before you redo it. If they want it back, they find the "
                 "command in `synapse-git status`."
             )
+        case "taken" if loss.may_be_a_save and not notice.restored:
+            return (
+                f"Your uncommitted work in {loss.files()} went during a call of {who} ({loss.reason}). "
+                f"The user may have removed it, so ask first. {_way_back(store, notice.common_dir, loss)}"
+            )
         case "taken":
             how = f" ({loss.reason})" if loss.reason else ""
             way = _PUT_BACK if notice.restored else _way_back(store, notice.common_dir, loss)
@@ -99,9 +104,9 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
             what = f"{actor} took away uncommitted work of {whose}: {loss.files()}."
             if notice.restored:
                 return f"{what} {_PUT_BACK}"
-            if loss.writer.is_doubtful and not any(notice.owners):
+            if loss.may_be_a_save or (loss.writer.is_doubtful and not any(notice.owners)):
                 return (
-                    f"Uncommitted work of the user went from {loss.files()} during this call. The user may have "
+                    f"Uncommitted work of {whose} went from {loss.files()} during this call. The user may have "
                     f"removed it, so ask first, unless the call did. {_way_back(store, notice.common_dir, loss)}"
                 )
             remedy = "undo that" if loss.kept else "tell the user"
