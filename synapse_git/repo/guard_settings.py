@@ -231,7 +231,7 @@ def _value(setting: Setting, given: object) -> str | None:
     if setting.kind is Kind.PATTERNS:
         patterns = given if isinstance(given, list) else [given]
         if all(isinstance(pattern, str) for pattern in patterns):
-            return "\n".join(patterns)
+            return "\n".join(map(str, patterns))
         return None
     text = str(given).strip().lower()
     if setting.kind is Kind.BOOLEAN and text not in settings.BOOLEAN_WORDS:

@@ -30,5 +30,6 @@ async def query_with_consent(
     before_yes = await judge(None)
     if after_yes.verdict == "refuse" or not before_yes.document().get("conflicts"):
         return before_yes
-    document = before_yes.document() | {"questions": questions}
+    document = dict(before_yes.document())
+    document["questions"] = questions
     return Judgement(Answered(Decided([], document), document["seq"], document["now"]))

@@ -90,10 +90,10 @@ def check_claims(invocation: Invocation, main: Branch, paths: Sequence[str], aut
         verdict = {"conflicts": [], "unconfirmed": refusal.problem["detail"]}
         verdict["unconfirmed_fix"] = unchecked_changes.advice(refusal.problem)
     if held := [claim for claim in verdict["conflicts"] if claim["worktree"] or claim["owner"] not in authors]:
-        refusal = _claimed(invocation, f"it changes files that are claimed on {main.shown}", held)
+        not_landed = _claimed(invocation, f"it changes files that are claimed on {main.shown}", held)
         if questions := verdict.get("questions"):
-            raise UnderPersonsClaim(refusal, questions)
-        raise refusal
+            raise UnderPersonsClaim(not_landed, questions)
+        raise not_landed
     if verdict.get("unconfirmed"):
         if guard_settings.of(there).owner_down == "refuse" or _is_claimed_elsewhere(invocation, there, spelled):
             raise claiming.owner_unreachable(verdict)
