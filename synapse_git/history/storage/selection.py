@@ -48,7 +48,8 @@ _DEPENDENCIES = (
 )
 # What agents and editors make for a moment while they save a file, and so does `recover`.
 _TEMPORARY = re.compile(
-    r".+\.tmp\.\d+\.\w+|.+\.[0-9a-f]{12}\.tmp|\..+\.sw[a-px]|4913|\.#.+|.+___jb_(tmp|old)___|.+\.recovered-\d+"
+    r".+\.tmp\.\d+\.\w+|.+\.([0-9a-f-]{24})?[0-9a-f]{12}\.tmp"
+    r"|\..+\.sw[a-px]|4913|\.#.+|.+___jb_(tmp|old)___|.+\.recovered-\d+"
 )
 # Temporary directories of ours. They land in the checkout where no other place is writable.
 _OUR_TEMPORARY = re.compile(r"(^|/)synapse-(doctor|git-merge)-\w{8}(/|$)")

@@ -177,11 +177,12 @@ def test_a_subagent_hears_once_that_it_is_in_another_worktree_without_a_cd(box, 
     assert "go back" not in heard(repo)
 
 
-def test_an_edit_is_qwens_although_its_temporary_file_was_seen(box, repo, sender):
+@pytest.mark.parametrize("token", ["80cd0bc56c30", "9facf225-b4d3-4bda-9d15-860d45476dea"])
+def test_an_edit_is_the_agents_although_its_temporary_file_was_seen(box, repo, sender, token):
     qwen = sender(MARKS["qwen"], "qwen")
     content = "total = sum(prices)\n"
     qwen.before("write_file", {"file_path": f"{repo}/src/a.py", "content": content})
-    temporary = repo / "src/a.py.80cd0bc56c30.tmp"
+    temporary = repo / f"src/a.py.{token}.tmp"
     temporary.write_text(content)
     assert writers(box, repo) == set()
     temporary.rename(repo / "src/a.py")
