@@ -16,7 +16,7 @@ from synapse_hub.guard.dialects.claude import ClaudeShaped
 _RENAMED = {"lastAssistantMessage": "last_assistant_message", "backgroundTasks": "background_tasks"}
 _STOPS_AT_EXIT = ("shutdown", "channel_closed")
 # In its always-approve mode, it takes a decision to ask for a yes.
-_ASKING_MODES = ("default",)
+_ASKING_MODES = ("default", "auto")
 _FILE_PATH = re.compile(r'[{,]\s*"file_path":\s*("(?:[^"\\]|\\.)*")')
 
 
