@@ -185,7 +185,8 @@ class Returns:
         if not draft.reading.mode and not entry.stashed and not draft.cause.restores:
             # Deleting the file again is a repair if its writer had restored it, or the person reverses a loss.
             is_persons_repair = bool(entry.victims) and not writer.agents
-            return not (is_persons_repair or writer.has_same_actor(entry.writer))
+            is_own_repair = writer.has_same_actor(entry.writer) and not entry.undone
+            return not (is_persons_repair or is_own_repair)
         if entry.stashed:
             return is_typed_over_stash(self._tree, draft, back, since=entry.at)
         if not _may_be_typed(draft) or (draft.cause.kind is CallKind.RESTORES and not draft.cause.quoted):
@@ -264,7 +265,7 @@ def _taken_again(draft: Draft) -> list[Undone]:
 def _is_typed_over_undo(draft: Draft, added: Counter[bytes], removed: Counter[bytes]) -> bool:
     change = Undone(NOBODY, tuple(added.elements()), tuple(removed.elements()))
     looks_typed = draft.cause.exact or draft.cause.quoted or _is_one_line([change])
-    return bool(draft.reading.mode) and _may_be_typed(draft) and looks_typed
+    return _may_be_typed(draft) and looks_typed
 
 
 def _may_be_typed(draft: Draft) -> bool:

@@ -156,3 +156,12 @@ def test_a_correction_in_a_new_file_is_shown_as_a_change_of_it(box, agent):
     (box.cwd / "new.py").unlink()
     box.run("git", "apply", stdin=shown.encode())
     assert (box.cwd / "new.py").read_text() == CORRECTED["reworded"]
+
+
+def test_a_file_that_the_person_deletes_after_undoing_its_deletion_is_their_change(box, agent):
+    prompt(agent)
+    agent.run("rm src/a.py")
+    agent.event("Stop")
+    box.done("synapse-git", "undo", "--last")
+    (box.cwd / "src/a.py").unlink()
+    assert [row["writer"] for row in box.synapse("diff", "--json", "--", "src").json()["writers"]] == ["you"]
