@@ -105,7 +105,7 @@ class MixedCalls:
             if seen < cause.began or entry.id in dropped or not _is_plain(reading):
                 continue
             # With --keep-index or with paths, an entry also has staged changes that stay in the file.
-            was_staged = objects.entry(entry.index, reading.path) != reading.base
+            was_staged = objects.entry(entry.staged, reading.path) != reading.base
             stashed = self._content(objects.entry(entry.id, reading.path))
             if not was_staged and stashed.blob == (old.stored or old.copy.blob):
                 # The entry may be another worktree's, or made by `git stash create`, which leaves the file.

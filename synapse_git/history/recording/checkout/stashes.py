@@ -16,13 +16,13 @@ _DROPPED_KEPT_S = 60.0
 
 
 class Commit(NamedTuple):
-    """For an entry of the stash, ``untracked`` and ``index`` are the commits with its untracked and staged files."""
+    """For an entry of the stash, ``untracked`` and ``staged`` are the commits that hold those files."""
 
     id: str
     at: float
     parent: str
     untracked: str
-    index: str = ""
+    staged: str = ""
 
     def entry(self, objects: GitObjects, path: str) -> TreeEntry | None:
         return objects.entry(self.id, path) or objects.entry(self.untracked, path)
