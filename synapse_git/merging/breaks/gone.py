@@ -93,6 +93,8 @@ class _Search:
         targets = self._user.bindings.resolver.resolve(path, module)
         if not targets or self._merged.resolver.resolve(place, module):
             return None
+        if match := manifests.best_pattern(self._remover.lost_specifiers, module):
+            return Removal(module, self._remover.lost_specifiers[match[0]])
         for target in targets:
             removal = Removal(module_word(target), target, is_module=True)
             if removal not in self._remover.removals(removal.name):
@@ -101,8 +103,6 @@ class _Search:
             if is_python and search_path.may_be_replaced(self._files, added, place, module, target):
                 return None
             return removal
-        if match := manifests.best_pattern(self._remover.lost_specifiers, module):
-            return Removal(module, self._remover.lost_specifiers[match[0]])
         return None
 
     def _lost_name(self, change: FileChange, place: str, use: Use) -> Removal | None:

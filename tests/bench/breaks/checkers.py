@@ -40,13 +40,13 @@ def errors(root, path, name):
             return None
     printed = subprocess.run(command, cwd=root, env=env, capture_output=True, text=True, check=False).stdout
     messages = [line.removeprefix(path) for line in printed.splitlines() if line.startswith(path)]
-    return sum(bool(re.search(rf"\b{re.escape(name)}\b", line)) for line in messages if ": note:" not in line)
+    return sum(bool(re.search(rf"(?<!\w){re.escape(name)}\b", line)) for line in messages if ": note:" not in line)
 
 
 def confirms(replay, side, merged, path, name):
     """Has the merged file more errors about the name than it has on its own side?"""
     replay.check_out(merged)
-    after = errors(replay.box.cwd, path, name)
+    after = errors(replay.box.cwd, replay.follow(side, merged, path), name)
     if not after:
         return False
     replay.check_out(side)

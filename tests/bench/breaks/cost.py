@@ -1,15 +1,17 @@
 """How the processor time of a search grows with its input: ``python -m tests.bench.breaks.cost``."""
 
 import gc
+import math
 import resource
 import tempfile
 from pathlib import Path
 
 from synapse_git.merging.breaks import time_limit
+from synapse_git.repo import git
 from tests.merging.breaks.pair import Pair
 from tests.support.box import Box
 
-ROUNDS = 3
+ROUNDS = 2
 SIZES = (100, 1000)
 
 
@@ -57,13 +59,14 @@ def search_s(files):
         for _ in range(ROUNDS):
             gc.collect()
             began = processor_s()
-            assert pair.breaks()
+            with git.deadline(3600):
+                assert pair.breaks()
             taken.append(processor_s() - began)
     return min(taken)
 
 
 def main():
-    time_limit.PAIR_S = time_limit.SEARCH_S = 60  # a busy machine must not cut a search short
+    time_limit.PAIR_S = time_limit.SEARCH_S = math.inf  # a busy machine must not cut a search short
     print("| input | {:,} | {:,} | ratio |\n|---|---|---|---|".format(*SIZES))
     for shape in (typescript_exports, files_behind_a_barrel, python_functions, go_functions, calls_in_one_expression):
         small, large = (search_s(shape(count)) for count in SIZES)

@@ -3,6 +3,8 @@
 A warning is true only by evidence that the product has no part in: the language's checker finds a new error about the
 name in Git's merge, or the project's own merge commit mended it. It then took out every line that was warned of, or
 put back a line with the name that Git's merge lacks.
+
+A file that conflicts is checked with the lines of the side that uses the name, and is counted apart.
 """
 
 import os
@@ -14,13 +16,32 @@ from synapse_git.languages import parsers
 from tests.bench.breaks import checkers, replay
 
 MAX_MERGES = int(os.environ.get("MERGES", "1000"))
-COLUMNS = ("merges", "both change code", "warned of", "by the checker", "by the merge commit", "false alarms")
+COLUMNS = (
+    "merges",
+    "both change code",
+    "warned of",
+    "by the checker",
+    "by the merge commit",
+    "in a conflict",
+    "false alarms",
+)
+CONFLICT = re.compile(rb"^<{7} .*?\n(.*?)^={7}\r?\n(.*?)^>{7} .*?\n", re.MULTILINE | re.DOTALL)
+
+
+def resolved(project, merged, path, *, takes_second):
+    """The tree of the merge, with one side of each conflict in ``path``."""
+    project.check_out(merged)
+    content = CONFLICT.sub(rb"\2" if takes_second else rb"\1", project.read(merged, path))
+    (project.box.cwd / path).write_bytes(content)
+    project.git("add", "-u")
+    return project.git("write-tree")
 
 
 def verdict(project, merge, first, second, found):
     user = second if found.is_ours else first
     merged, conflicting = project.merge(first, second)
-    if found.path not in conflicting and checkers.confirms(project, user, merged, found.path, found.name):
+    place = project.follow(user, merged, found.path)
+    if place not in conflicting and checkers.confirms(project, user, merged, found.path, found.name):
         return "by the checker"
     lines = project.read(user, found.path).split(b"\n")
     by_git, by_project = (project.read(tree, found.path).split(b"\n") for tree in (merged, merge))
@@ -31,6 +52,10 @@ def verdict(project, merge, first, second, found):
     restored = (by_project - by_git) & set(project.read(user, found.other).split(b"\n"))
     if any(re.search(rb"\b%s\b" % re.escape(found.name.encode()), line) for line in restored):
         return "by the merge commit"
+    if place in conflicting and project.read(merged, place):
+        tree = resolved(project, merged, place, takes_second=found.is_ours)
+        if checkers.confirms(project, user, tree, found.path, found.name):
+            return "in a conflict"
     return "false alarms"
 
 

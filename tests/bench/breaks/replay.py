@@ -37,6 +37,13 @@ class Replay:
     def read(self, commit, path):
         return self._contents.read(self._contents.in_commit(commit, path)) or b""
 
+    def follow(self, commit, tree, path):
+        """Where ``tree`` has a file of ``commit``, by Git's detection of renames."""
+        if self.read(tree, path):
+            return path
+        renames = self.git("diff", "-M", "--diff-filter=R", "--name-status", commit, tree)
+        return dict(line.split("\t")[1:] for line in renames.splitlines()).get(path, path)
+
     def changed(self, base, tip):
         return self._graph.changes(base, tip)
 
