@@ -19,7 +19,7 @@ from synapse_git.changes.undo.steps import ONE_PIECE, Proposal, Span, present_ve
 from synapse_git.changes.undo.turn_choice import UNDO, ChosenTurns
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Blob, Work, names_of
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_matching, line_owners, line_refactorings
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.records import Entry
@@ -67,6 +67,8 @@ class TurnFile:
             heads = {self._head_then, *map(versions.at_head, entries)}
         # Then some of the turns may be committed.
         self._head_has_moved = heads != {self._head}
+        # Others have removed all lines that the turns had reformatted, so nothing is left to undo.
+        self._is_superseded = False
 
     @property
     def versions(self) -> list[Version]:
@@ -92,7 +94,8 @@ class TurnFile:
             proposal.left.append(Left(self.path, "written_again"))
         elif self._is_partly_committed():
             proposal.left.append(Left(self.path, "committed"))
-        is_explained = result or self._is_undone or known != (len(proposal.obstacles), len(proposal.left))
+        is_gone = self._is_undone or self._is_superseded
+        is_explained = result or is_gone or known != (len(proposal.obstacles), len(proposal.left))
         if not is_explained and self._state and self._is_in(self._now, since=self._changes[0].before):
             proposal.obstacles.append(Left(self.path, "written_again"))
         # Git's version stands in for each one that was clean, since the history has no copy of those.
@@ -171,6 +174,7 @@ class TurnFile:
             target, cut = Blob(mode, rest.content), dataclasses.replace(cut, is_earlier=True)
         proposal.cuts[self.path] = cut
         if target == now and self._earlier_path() == self.path:
+            self._is_superseded = any(line_refactorings.replaced(lines))
             return None
         return self._becomes(target, lines)
 

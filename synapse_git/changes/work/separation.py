@@ -55,19 +55,25 @@ def rewritten(block: Sequence[Line]) -> set[Line]:
     """The uncommitted lines in whose place another writer has put its own.
 
     A replacement stands below the removed line, or directly above it if the two were joined.
+    It does not stand beyond the next line of the removed line's own writer.
     """
     with_adders_above, above = [], NOBODY
     for line in block:
         with_adders_above.append((line, above))
         if not line.removed_by:
             above = line.added_by
-    gone, below = set(), NOBODY
+    gone = set()
+    # For each writer of a removed line, who has lines between here and its own next one.
+    below = {line.added_by: NOBODY for line in block if line.added_by and line.removed_by}
     for line, above in reversed(with_adders_above):
-        if not line.removed_by:
-            below |= line.added_by
-        elif line.added_by and line_order.overlap(line.removed_by, above | below):
+        if line.removed_by:
+            if not line.added_by or not line_order.overlap(line.removed_by, above | below[line.added_by]):
+                continue
             gone.add(line)
-            below |= line.added_by
+        elif line.added_by in below and is_significant(line.text):
+            below[line.added_by] = NOBODY
+        for writers in below:
+            below[writers] |= line.added_by
     return gone
 
 
@@ -140,7 +146,10 @@ def without(lines: Sequence[Line], strip: Strip) -> Remainder:
     """Take changes out, whatever has been built on them."""
     lines = list(lines)
     for index in [*line_refactorings.replaced(lines)]:
-        if lines[index].is_crossing and not strip(lines[index].added_by):  # it came later than the line's replacement
+        original, line = lines[index - 1 : index + 1]
+        # Nothing is built on a layout, or on a touch-up that came later than the line's replacement.
+        is_loose = line.is_crossing or line_owners.is_reformatted(original, line)
+        if is_loose and not strip(line.added_by):
             _skip_refactoring(lines, index)
     apart = _touch_ups_apart(lines, strip)
     rest, kept = [], []

@@ -197,6 +197,7 @@ def write(
         segment.follow_renames(writer, is_rename)
         segment.follow_merges(writer)
         segment.follow_edits(writer, exact=exact)
+        segment.follow_removed_formatting(writer)
         segment.follow_layout(NOBODY if exact else _owners_around(lines, segment, writer))
         if YOU in writer.candidates:
             segment.mark_corrections(lines)
@@ -584,6 +585,16 @@ class _Segment:
         if 2 * len(pairs) > sum(is_significant(self.old[index].text) for index in leaving):
             self._edited.update(index for index in leaving if index in self.leaving)
 
+    def follow_removed_formatting(self, writer: Writer) -> None:
+        """To remove a line of HEAD that another has only reformatted is the writer's own change."""
+        revived = set(self._revived.values())
+        for index in list(self.leaving):
+            line = self.old[index]
+            if not index or index - 1 in revived or not is_reformatted(self.old[index - 1], line):
+                continue
+            if all(owner.candidates != writer.candidates for owner in line.added_by):
+                self._edited.add(index)
+
     def follow_committed(self, committed: Collection[bytes], writer: Writer) -> None:
         """Any change of such a line is the writer's own, as it would be under the file's old name."""
         for index in list(self.leaving):
@@ -652,6 +663,14 @@ class _Segment:
 
 def _revived(line: Line) -> Line:
     return line._replace(removed_by=NOBODY) if line.added_by else Line(line.text, touch_up=line.touch_up)
+
+
+def is_reformatted(original: Line, line: Line) -> bool:
+    """Has the writer of ``line`` only changed the spacing inside of ``original``, a line of HEAD?"""
+    if original.added_by or not line_order.overlap(original.removed_by, line.added_by):
+        return False
+    is_same_depth = line_matching.indentation(original.text) == line_matching.indentation(line.text)
+    return is_same_depth and line_matching.meaning(original.text) == line_matching.meaning(line.text)
 
 
 def _is_foreign(line: Line, writer: Writer) -> bool:

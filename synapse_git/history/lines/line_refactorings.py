@@ -11,7 +11,7 @@ from itertools import groupby, pairwise
 
 from synapse_git.history.lines import line_matching, line_order, line_touch_ups
 from synapse_git.history.lines.line_matching import indentation
-from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_owners import Line, is_reformatted
 from synapse_git.history.lines.line_touch_ups import Swap
 
 # A line of prose has none of these.
@@ -53,10 +53,16 @@ def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
 
 
 def replaced(lines: Sequence[Line]) -> Iterator[int]:
-    """The indexes of such lines in whose place another writer has put its own. HEAD's line stands before each."""
+    """The indexes of such lines in whose place another writer has put its own. HEAD's line stands before each.
+
+    One that was only reformatted also counts if it was removed without a replacement.
+    """
     for index, (original, line) in enumerate(pairwise(lines), start=1):
         is_chain = not original.added_by and line.removed_by and line_order.overlap(original.removed_by, line.added_by)
-        if is_chain and (line.is_crossing or (among([original, line]) and _has_replacement(lines, index))):
+        if not is_chain:
+            continue
+        needs_no_replacement = line.is_crossing or is_reformatted(original, line)
+        if needs_no_replacement or (among([original, line]) and _has_replacement(lines, index)):
             yield index
 
 
