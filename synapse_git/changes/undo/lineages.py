@@ -10,13 +10,14 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import line_matching
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Stored
-from synapse_git.repo import refs
+from synapse_git.repo import lfs, refs
 
 # The two halves of a rename are recorded within this time, or in one call.
 _SAME_RENAME_S = 2.0
@@ -227,7 +228,10 @@ class Lineages:
 
     def _texts(self, version: Version) -> list[bytes]:
         """Its lines without their ends, which Git may store otherwise than the file has them."""
-        return ((self._versions.load(version) or MISSING).content or b"").splitlines()
+        content = (self._versions.load(version) or MISSING).content or b""
+        if version.in_git and lfs.is_pointer(content):
+            content = lfs.content(self._work.tree.common_dir, content, HISTORY_MAX_FILE_BYTES) or content
+        return content.splitlines()
 
     @cached_property
     def _arrivals(self) -> list[Stored]:

@@ -1,0 +1,28 @@
+"""Undo the rename of a file that Git stores in another form."""
+
+import shutil
+
+import pytest
+
+from tests.changes.recorded import Recorded, numbered
+
+
+def test_a_later_edit_goes_back_to_the_old_name_with_its_file(box):
+    repo = Recorded(box, {"f": numbered(), ".gitattributes": "[fg] text eol=crlf\n"})
+    repo.run("you", "rm f; git checkout -q f")
+    repo.begin_turn("ana")
+    repo.run("ana", "mv f g")
+    repo.run("you", r"printf 'MINE\r\n' >>g")
+    assert not repo.undo("ana", turn=1).left
+    assert repo.git("status", "--porcelain").split() == ["M", "f"]
+    assert "MINE" in repo.read("f")
+
+
+@pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
+def test_both_halves_of_a_rename_in_lfs_are_one_change(box):
+    repo = Recorded(box, {"f": numbered()})
+    repo.run("you", "git lfs install --skip-repo; git lfs track f g; git add --renormalize .; git add .")
+    repo.run("you", "git commit -qm lfs")
+    repo.begin_turn("ana")
+    repo.run("ana", "mv f g")
+    assert len(repo.undo("ana", turn=1, lists_changes=True, dry_run=True).changes) == 1
