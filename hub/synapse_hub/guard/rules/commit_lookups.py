@@ -108,8 +108,19 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
             own.append(path)
     names_paths = index_name.startswith("next-index-")
     is_limited = names_paths or not set(own).issuperset(scene.files_of(here, "own", "sibling", "background"))
+    is_limited = is_limited or not _corrected_files(scene, here).issubset(paths)
     earlier = _earlier_sessions(scene, found) if own else ()
     return Commit(tuple(found), persons_index, bool(own), limits=tuple(own) if is_limited else (), earlier=earlier)
+
+
+def _corrected_files(scene: Scene, here: Checkout) -> set[str]:
+    """The files with corrections of the agent's lines. A `synapse-git commit` without paths takes those too."""
+    corrected = set()
+    for path, state in scene.unfinished(here).items():
+        for run in state.ownership.runs or ():
+            if any(_is_own(scene, writer) for writer in run.corrects):
+                corrected.add(path)
+    return corrected
 
 
 def _is_touched_up(scene: Scene, here: Checkout, path: str, env: Mapping[str, str], *, shared: bool) -> bool:
