@@ -265,6 +265,8 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
             back = "has its lost lines back, and keeps the later changes"
         yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
         yield from _other_names(one)
+        if one.has_earlier:
+            yield "  the file lost other work before. To bring that back too, run this again"
         for sidecar in one.sidecars:
             if sidecar.copy.size:
                 yield f"  with {repo_paths.show(sidecar.path)}"

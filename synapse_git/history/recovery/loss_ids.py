@@ -4,38 +4,56 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from itertools import pairwise
 from typing import NamedTuple
 
+from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store, Stored
+
+# The person's entries have no call, so a pause separates one action from the next.
+_PAUSE_S = 2.0
 
 
 class LossId(NamedTuple):
-    """The ids of the loss's first and last entry in the history."""
+    """``spans``: the ids of the first and the last entry in the history, for each action that is part of the loss."""
 
-    first: int
-    last: int
+    spans: tuple[tuple[int, int], ...]
 
     @classmethod
     def of(cls, entries: Iterable[Stored]) -> LossId:
-        numbers = [stored.id for stored in entries]
-        return cls(min(numbers), max(numbers))
+        ordered = sorted(entries, key=lambda stored: stored.id)
+        spans = []
+        first = ordered[0].id
+        for earlier, later in pairwise(ordered):
+            if later.id > earlier.id + 1 and not _is_same_action(earlier.entry, later.entry):
+                spans.append((first, earlier.id))
+                first = later.id
+        return cls((*spans, (first, ordered[-1].id)))
 
     @classmethod
     def parse(cls, text: str) -> LossId:
         """The reverse of `str`. Raises: ValueError."""
-        match = re.fullmatch(r"([0-9]{1,18})(?:-([0-9]{1,18}))?", text)
-        if not match:
-            raise ValueError("give the ID from the report of the loss, such as 12 or 12-15")
-        return cls(int(match[1]), int(match[2] or match[1]))
+        spans = []
+        for part in text.split(","):
+            match = re.fullmatch(r"([0-9]{1,18})(?:-([0-9]{1,18}))?", part)
+            if not match:
+                raise ValueError("give the ID from the report of the loss, such as 12 or 12-15")
+            spans.append((int(match[1]), int(match[2] or match[1])))
+        return cls(tuple(spans))
 
     def __str__(self) -> str:
-        if self.first == self.last:
-            return str(self.first)
-        return f"{self.first}-{self.last}"
+        return ",".join(str(first) if first == last else f"{first}-{last}" for first, last in self.spans)
 
     def includes(self, store: Store, stored: Stored) -> bool:
-        """Is the entry part of this loss? Undos and other writers' removals in between are not."""
-        if not self.first <= stored.id <= self.last or stored.entry.undone:
-            return False
-        last = store.entry(self.last)
-        return last is None or last.entry.writer.agents == stored.entry.writer.agents
+        """Is the entry part of this loss? Undos and other writers' removals within a span are not."""
+        for first, last in self.spans:
+            if first <= stored.id <= last and not stored.entry.undone:
+                end = store.entry(last)
+                return end is None or end.entry.writer.agents == stored.entry.writer.agents
+        return False
+
+
+def _is_same_action(earlier: Entry, later: Entry) -> bool:
+    if earlier.call or later.call:
+        return earlier.call == later.call
+    return later.at - earlier.at <= _PAUSE_S

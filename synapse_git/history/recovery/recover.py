@@ -66,7 +66,7 @@ class Recovered(NamedTuple):
     ``is_merged``: the file also has what came with the loss, or after it. ``sidecars``: those of a database.
     ``renamed_from``: the path at which it was lost, if that is another. ``beside``: the copy's path, for `Way.BESIDE`.
     ``similar``: the files that may be this one under another name.
-    ``has_earlier``: for `Way.BESIDE`, an earlier loss of the file has no copy beside it yet.
+    ``has_earlier``: the same command would next bring an earlier loss of the file back, or write it beside.
     """
 
     version: Version
@@ -201,7 +201,7 @@ class Archive:
             has_earlier = bool(self._not_yet_beside(target, loss))
             return outcome._replace(recovered=[one._replace(has_earlier=has_earlier) for one in outcome.recovered])
         if loss:
-            return self._reverse(one_file or beneath, progress, way)
+            return self._reverse_part(one_file or beneath, loss, progress, way)
         last = one_file or _last_loss_with_content(beneath)
         outcome = self._reverse(last, progress, way)
         return outcome._replace(earlier=0 if one_file else len(beneath) - len(last))
@@ -223,6 +223,17 @@ class Archive:
                 "See what was lost: synapse-git recover"
             )
         return self._reverse(chosen, progress, way)
+
+    def _reverse_part(self, lost: Sequence[Version], loss: LossId, progress: Progress, way: Way) -> Outcome:
+        """As `_reverse`, and mark the files from which ``loss`` had taken other work before."""
+        outcome = self._reverse(lost, progress, way)
+        if way is not Way.MERGE:
+            return outcome
+        lost_at = {version.full: version.until for version in lost}
+        earlier = self.lost(lambda version: version.until < lost_at.get(version.full, 0), loss=loss)
+        waiting = {version.full for version in earlier}
+        recovered = [file._replace(has_earlier=file.version.full in waiting) for file in outcome.recovered]
+        return outcome._replace(recovered=recovered)
 
     def _reverse(self, lost: Sequence[Version], progress: Progress, way: Way) -> Outcome:
         if way is Way.BESIDE:

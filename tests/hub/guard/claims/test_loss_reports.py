@@ -181,3 +181,17 @@ def test_old_advice_brings_back_its_own_loss_and_no_later_one(box, repo, pair):
     assert "is back already" in box.run("sh", "-c", advice).text
     assert (repo / "src/a.py").read_text() == WORK
     assert box.synapse("recover", "src/a.py", "--loss", "last").code == 2
+
+
+def test_advice_for_two_losses_says_what_is_left_and_skips_a_discard_between_them(box, repo, pair):
+    owner, other = pair
+    other.run_script("git checkout -q src")
+    other.append("src/b.py", "debug = True")
+    other.run_script("git checkout -q src")
+    owner.write("src/a.py", "second = True\na = 1\n")
+    other.run_script("git checkout -q src")
+    loss = box.done("synapse-git", "status").partition("--loss ")[2].split()[0]
+    assert "run this again" in box.done("synapse-git", "recover", "src", "--loss", loss)
+    assert "debug" not in (repo / "src/b.py").read_text()
+    assert "run this again" not in box.done("synapse-git", "recover", "src", "--loss", loss)
+    assert {*WORK.splitlines(), "second = True"} <= {*(repo / "src/a.py").read_text().splitlines()}
