@@ -16,7 +16,7 @@ from synapse_git.base import files, layout
 from synapse_git.base.bounded import trim
 from synapse_git.repo import checkout
 from synapse_hub.guard.calls.intent.call_intent import read_intent
-from synapse_hub.guard.dialects.agent_event import AgentEvent, Spawn
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment, Spawn
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.shell import parser
 
@@ -29,12 +29,13 @@ _ABSOLUTE_CD = re.compile(r"""\s*cd\s+["']?/""")
 class _Subagent:
     """``earlier``: the worktrees from before its start. ``worktree``: its own, once that is known.
 
-    ``is_isolated`` is None if this hub has not seen its start.
+    ``is_isolated`` is None if this hub has not seen its start. ``was_asked``: it was told to name its directory.
     """
 
     is_isolated: bool | None
     earlier: set[str]
     worktree: str
+    was_asked: bool = False
 
 
 class HiddenWorktrees:
@@ -67,10 +68,14 @@ class HiddenWorktrees:
             named = _named_worktrees(event)
             if subagent.is_isolated and len(possible) == 1:
                 subagent.worktree = possible.pop()
+            elif possible and not named:
+                event = event._replace(hides_directory=True)
+                subagent.was_asked = subagent.was_asked or _needs_directory(event)
+                return event
+            elif possible and not (subagent.is_isolated or subagent.was_asked):
+                return event  # it may only visit the place that it names, as a reviewer does
             elif len(named & possible) == 1:  # a subagent is told only of its own
                 (subagent.worktree,) = named & possible
-            elif possible and not named:
-                return event._replace(hides_directory=True)
             elif subagent.is_isolated is None:
                 subagent.is_isolated = False
         if event.names_directory or not os.path.isdir(subagent.worktree):
@@ -92,11 +97,16 @@ class HiddenWorktrees:
 
 def require_directory(event: AgentEvent) -> None:
     """Refuse a command that may write, if `locate` could not tell where. Raises: Objection, TooComplex."""
-    if event.hides_directory and event.command and read_intent(event).may_write:
+    if _needs_directory(event):
         raise Objection(
             "Qwen Code does not say in which of its worktrees you work, so this command cannot be checked.\n"
             "Repeat it once with the absolute path of your working directory in front:  cd /PATH && COMMAND"
         )
+
+
+def _needs_directory(event: AgentEvent) -> bool:
+    is_hidden_command = event.moment is Moment.BEFORE and event.hides_directory and bool(event.command)
+    return is_hidden_command and read_intent(event).may_write
 
 
 def _named_worktrees(event: AgentEvent) -> set[str]:

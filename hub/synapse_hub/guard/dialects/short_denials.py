@@ -40,7 +40,8 @@ def shorten(denial: str, limit: int) -> str:
         if for_cause + _length([*kept, remedy]) > room:
             break  # a later step may depend on this one
         kept.append(remedy)
-    if not kept and not ending:
+    has_command = any(map(_COMMAND.search, remedies))
+    if not kept and (has_command or not ending):
         kept.append(SEE_NEXT_RESULT)
     return "\n".join([_clip(cause, room - _length(kept)) + code, *kept, *ending])
 

@@ -100,6 +100,16 @@ def test_a_typed_commit_is_the_persons(box, repo, started, name, of_tools, of_al
     assert "1 file changed" in agent.routes[0].run(["sh", "-c", f"git commit -am typed{wrapper}"], env).out
 
 
+def test_a_long_message_does_not_hide_from_grok_how_to_commit_only_its_own(box, repo, sender):
+    grok = sender(MARKS["grok"], "grok")
+    grok.write(repo / "src/b.py")
+    sh(box, repo, "echo mine >>src/a.py")
+    _, reason = decision(grok.before(SHELLS["grok"], {"command": f"git commit -am {'m' * 70}"}))
+    assert len(reason) <= 256 and "run any command" in reason and "synapse-git allow" in reason
+    grok.before(SHELLS["grok"], {"command": "true"})
+    assert "Commit only your own" in grok.send("PostToolUse", **grok.call)[0]
+
+
 def test_groks_reminder_is_no_turn_and_its_new_chat_ends_the_earlier_one(box, repo, started):
     grok = started("grok")
     grok.send("UserPromptSubmit", prompt="Add a cart")
@@ -160,6 +170,20 @@ def test_qwens_subagents_are_found_in_their_worktrees(box, repo, sender, count):
 
     assert "deny" in qwen.before(SHELLS["qwen"], DISCARD, agent_id="helper-plain")[0]
     assert qwen.before(SHELLS["qwen"], DISCARD, agent_id=f"helper-c{count - 1}") == ["{}"]
+
+
+def test_a_look_into_a_worktree_does_not_place_a_subagent_whose_start_was_not_seen(box, repo, sender):
+    worktree = repo / ".qwen/worktrees/agent-0"
+    sh(box, repo, f"echo .qwen >>.git/info/exclude; echo mine >>src/a.py; git worktree add -q --detach {worktree}")
+    qwen = sender(MARKS["qwen"], "qwen")
+
+    def answer(command):
+        return qwen.before(SHELLS["qwen"], {"command": command}, agent_id="reviewer-c1")[0]
+
+    assert answer(f"cd {worktree} && git diff") == "{}"
+    assert "cd /PATH && COMMAND" in answer(DISCARD["command"])
+    assert "would discard" in answer(f"cd {repo} && {DISCARD['command']}")
+    assert "would discard" in answer(DISCARD["command"])
 
 
 def test_a_subagent_hears_once_that_it_is_in_another_worktree_without_a_cd(box, repo, sender):
