@@ -572,6 +572,8 @@ class _Segment:
         if exact:
             self._edited.update(leaving)
             return
+        if writer.how == "git":  # it swaps whole lines, however similar they are
+            return
         pairs = list(
             line_matching.similar_pairs([self.old[at].text for at in leaving], [self.new[a] for a in arriving])
         )

@@ -113,7 +113,7 @@ def draft(
     head_moved = one.base_key != one.old.base
     became_comparable = step.owned.lines is None and new.texts is not None
     if not one.clean and (head_moved or became_comparable):
-        result.owned = file_owners.rebase(step.owned, _head_content(one, new, reader), new)
+        result.owned = _on_new_head(result, step.owned, owned, _head_content(one, new, reader))
     if new.mode and not old.mode:
         result.undone = file_owners.really_undone(result.undone, result.owned)
     return result
@@ -124,6 +124,14 @@ def recorded_content(state: FileState, blobs: Blobs) -> Content:
     readable = state.copy.blob and not state.pending and state.copy.size <= HISTORY_MAX_FILE_BYTES
     raw = blobs.get(state.stored or state.copy.blob) if readable else None
     return content_of(raw, state.copy.mode)._replace(size=state.copy.size)
+
+
+def _on_new_head(change: Draft, written: Owned, earlier: Owned, head: Content) -> Owned:
+    """The owners against ``head``. A version that only Git wrote, as at a conflict, says nothing about them."""
+    was_gits = {owner.how for owner in earlier.owners} == {"git"}
+    if was_gits and change.changed and change.cause.kind is not CallKind.TYPES:
+        return file_owners.first_write(head, change.new, change.cause.writer).owned
+    return file_owners.rebase(written, head, change.new)
 
 
 def _earlier_base(
@@ -154,7 +162,7 @@ def _step(
     writer = cause.writer
     if cause.kind is CallKind.ONLY_GIT and writer.how == "probably" and not writer.is_doubtful:
         # Git edits no line, so one that it brings must not inherit the owner of a similar one.
-        writer = replace(writer, how="sure")
+        writer = replace(writer, how="git")
     step = file_owners.next_write(owned, old, new, writer, exact=cause.exact, judge_swap=judge_swap, committed=moved)
     if cause.exact and is_shared:
         step = step._replace(undone=[*step.undone, *_dropped_conflict_sides(owned, old, new, cause)])
