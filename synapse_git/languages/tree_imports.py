@@ -72,6 +72,8 @@ class Imports:
             self.wildcards.add(module)
         elif name != "_":
             self._bind(spec, module, "", name)
+        if alias is None:  # api/v1 may also be the package v1
+            self.found.add(Import(module.rpartition("/")[2], module))
 
     def _read_paths(self, declaration: Node) -> None:
         for path, alias in paths(declaration):

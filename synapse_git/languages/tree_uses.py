@@ -27,7 +27,8 @@ _MEMBERS = {
 _SELF = ("this", "self", "Self")
 _FUNCTION = re.compile(
     r"((generator_)?function|method|constructor)_(declaration|definition|item|expression)|"
-    r"arrow_function|func_literal|(lambda|closure)_expression|statement_block|block"
+    r"arrow_function|func_literal|(lambda|closure)_expression|statement_block|block|"
+    r"for(_in)?_statement|catch_clause"  # these have variables of their own at the top level too
 )
 # The names in these nodes belong to the compiler or to a macro.
 _FOREIGN = frozenset({"attribute_item", "inner_attribute_item", "lifetime", "package_declaration", "macro_definition"})

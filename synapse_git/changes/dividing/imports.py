@@ -42,10 +42,11 @@ class CutImports:
     def suppliers(self, cut: Cut, module: str, name: str) -> list[Cut] | None:
         """The changed files that define or pass on an imported name, unless the result has it.
 
-        None if the name is not found in any version.
+        None if the name is not found in any version, or if the result may have only its type in a .d.ts.
         """
         if self._result.in_module(cut.paths.result, module, name).state is State.BOUND:
-            return []
+            has_several_files = len(self._result.resolver.resolve(cut.paths.result, module)) > 1
+            return None if has_several_files else []
         for bindings in (self._whole, self._base):
             found = bindings.in_module(cut.paths.result, module, name)
             if found.state is State.BOUND:

@@ -65,6 +65,13 @@ class Bindings:
 
     def in_file(self, path: str, name: str) -> Binding:
         """What the name means to the code in a file."""
+        found, declared = self.without_java_libraries(path, name), self.declarations(path)
+        if parsers.family(path) == "Java" and declared and declared.wildcards and not found.links:
+            return _best([found, UNKNOWN])  # a library may have classes in any package
+        return found
+
+    def without_java_libraries(self, path: str, name: str) -> Binding:
+        """Like `in_file`, but a wildcard of Java supplies only the project's classes."""
         own = self._defined(path, name, is_outside=False)
         declared = self.declarations(path)
         if declared is None or own.links or own.state is not State.MISSING:
@@ -108,8 +115,6 @@ class Bindings:
             yield self.exported(self.resolver.resolve(path, name), name)
         for module in sorted(declared.wildcards):
             yield self.in_module(path, module, name)
-            if family == "Java":  # a library may have classes in any package
-                yield UNKNOWN
 
     def _defined(self, path: str, name: str, *, is_outside: bool) -> Binding:
         """Look only at the file's own definitions and named imports."""

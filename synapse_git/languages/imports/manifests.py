@@ -15,7 +15,7 @@ _PNPM_PACKAGES = re.compile(r"""^["']?packages["']? *:(.*(?:\n(?![\w"']).*)*)"""
 _YAML_ENTRY = re.compile(r"""#.*|-\s|"([^"]*)"|'([^']*)'|([^\s,\[\]]+)""")
 _GO_MODULE = re.compile(r'^[ \t]*module[\s(]+"?([^\s"]+)', re.MULTILINE)
 _GO_REPLACEMENT = re.compile(r"^[ \t]*(?:replace\s+)?(\S+)(?: +v\S+)? +=> +(\.\S*)", re.MULTILINE)
-_CRATE_NAME = re.compile(r'^\[(?:package|lib)\][^\[]*?^name\s*=\s*"([\w-]+)"', re.MULTILINE)
+_CRATE_NAME = re.compile(r'^\[(?:package|lib)\].*\n(?:(?!\[).*\n)*?name\s*=\s*"([\w-]+)"', re.MULTILINE)
 _NAMING_FILE = re.compile(r"package\.json|go\.mod|[tj]sconfig.*\.json")
 
 
@@ -113,7 +113,10 @@ def specifiers(path: str, content: bytes) -> set[str]:
         module = go_module(content)
         return {module, f"{module}/*"} if module else set()
     document = load_json(content)
-    found = set(table(table(document.get("compilerOptions")).get("paths")))
+    options = table(document.get("compilerOptions"))
+    found = set(table(options.get("paths")))
+    if "baseUrl" in options:
+        found.add("*")
     found.update(table(document.get("imports")))
     for name in strings(document.get("name")):
         found.update(name + subpath[1:] for subpath in exports(document) or (".", "./*"))

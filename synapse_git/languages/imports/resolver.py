@@ -13,6 +13,7 @@ from synapse_git.languages.imports.javascript import JavaScriptResolver
 from synapse_git.languages.imports.project_files import JVM_ENDINGS, ProjectFiles, directories, join
 
 SOURCE_ROOTS = ("src", "lib")
+_PYTHON_PROJECT_FILES = ("pyproject.toml", "manage.py")
 _CRATE_ROOTS = ("lib.rs", "main.rs")
 
 
@@ -64,22 +65,33 @@ class Resolver:
         top = module.partition(".")[0]
         if top in sys.stdlib_module_names:
             return ()
-        for root in self._python_roots(importer, top):
-            if root and self._files.has(f"{root}/__init__.py"):
-                continue  # what is inside of a package is imported by the package's name
-            found = self._python_file(join(root, *module.split(".")))
-            if found or self._python_file(join(root, top)):
+        is_nearby = False
+        for root in filter(self._may_be_root, _roots_around(importer)):
+            if found := self._python_file(join(root, *module.split("."))):
                 return found
+            # Go on, since tests/shop may only mirror src/shop.
+            is_nearby |= bool(self._python_file(join(root, top)))
+        if is_nearby:  # another service's package of that name is no substitute
+            return ()
+        for root in filter(self._may_be_root, self._roots_with(module)):
+            return self._python_file(join(root, *module.split(".")))
         return ()
 
-    def _python_roots(self, importer: str, top: str) -> Iterator[str]:
-        """The directories that may be on the search path, the likeliest first."""
-        yield from directories(importer)
-        for directory in directories(importer):
-            for name in SOURCE_ROOTS:
-                yield join(directory, name)
-        for path in self._named(f"{top}/__init__.py"):
-            yield join(path, "../..")
+    def _may_be_root(self, directory: str) -> bool:
+        """Could it be on the search path? A package is not, but a root may have a stray __init__.py."""
+        if posixpath.basename(directory) in ("", "src") or not self._files.has(f"{directory}/__init__.py"):
+            return True
+        return any(self._files.has(join(directory, name)) for name in _PYTHON_PROJECT_FILES)
+
+    def _roots_with(self, module: str) -> Iterator[str]:
+        """The directories anywhere in the project with the module's package, which may be in a namespace."""
+        package = ""
+        for name in module.split("."):
+            package = join(package, name)
+            ending = f"/{package}/__init__.py"
+            for path in self._named(f"{name}/__init__.py"):
+                if path.endswith(ending):
+                    yield path.removesuffix(ending)
 
     def _python_file(self, target: str) -> tuple[str, ...]:
         return self._existing(join(target, "__init__.py"), f"{target}.py")[:1]
@@ -171,6 +183,14 @@ class Resolver:
                 if directory in beside or f"/{directory}".replace("/", ".").endswith(f".{package}"):
                     found.append(path)
         return tuple(found)
+
+
+def _roots_around(importer: str) -> Iterator[str]:
+    """The directories near a file that may be on Python's search path, the likeliest first."""
+    yield from directories(importer)
+    for directory in directories(importer):
+        for name in SOURCE_ROOTS:
+            yield join(directory, name)
 
 
 def relative_target(importer: str, module: str) -> str:

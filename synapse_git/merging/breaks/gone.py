@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterator, Sequence
 
 from synapse_git.base.repo_paths import to_wire
 from synapse_git.languages import parsers
 from synapse_git.languages.imports import manifests
 from synapse_git.languages.imports.bindings import UNKNOWN, Binding, Bindings, State
+from synapse_git.languages.imports.project_files import directories
 from synapse_git.languages.symbols import Form, Use
 from synapse_git.merging.breaks import members, search_path, time_limit
 from synapse_git.merging.breaks.merged_files import MergedFiles
@@ -93,8 +95,11 @@ class _Search:
         targets = self._user.bindings.resolver.resolve(path, module)
         if not targets or self._merged.resolver.resolve(place, module):
             return None
-        if match := manifests.best_pattern(self._remover.lost_specifiers, module):
-            return Removal(module, self._remover.lost_specifiers[match[0]])
+        if parsers.family(path) != "Python" and not module.startswith("."):
+            if self._may_be_redirected(path, targets[0]):
+                return None
+            if manifest := self._manifest_without(path, module):
+                return Removal(module, manifest)
         for target in targets:
             removal = Removal(module_word(target), target, is_module=True)
             if removal not in self._remover.removals(removal.name):
@@ -105,6 +110,30 @@ class _Search:
             return removal
         return None
 
+    def _may_be_redirected(self, importer: str, target: str) -> bool:
+        """Could a manifest that changed on another machine lead the import to a new place?"""
+        above = {*directories(importer), *directories(target)}
+        for path in filter(manifests.names_modules, self._remover.side.paths):
+            is_go = path.endswith("go.mod")
+            if is_go != importer.endswith(".go") or posixpath.dirname(path) not in above:
+                continue
+            if is_go and self._files.has(path):  # its packages move only together with it
+                continue
+            if self._remover.read(path) is None:
+                return True
+        return False
+
+    def _manifest_without(self, importer: str, module: str) -> str:
+        """The manifest that no longer offers the module, or ''."""
+        match = manifests.best_pattern(self._remover.lost_specifiers, module)
+        if match is None:
+            return ""
+        # A lost baseUrl matches every import, also one by an alias that the user has just added.
+        is_doubtful = importer.endswith(".go") or not self._remover.side.paths.isdisjoint(self._user.manifests)
+        if match[0] == "*" and is_doubtful:
+            return ""
+        return self._remover.lost_specifiers[match[0]]
+
     def _lost_name(self, change: FileChange, place: str, use: Use) -> Removal | None:
         is_by_import = _is_by_own_import(self._user, change, use)
         own = _look_up(self._user.bindings, change.path, use, is_by_import=is_by_import)
@@ -114,6 +143,10 @@ class _Search:
                     return member
             return None
         merged = _look_up(self._merged, place, use, is_by_import=is_by_import)
+        is_from_other_file = bool(own.links) and own.links[0][0] != change.path
+        if merged.state is State.UNKNOWN and is_from_other_file and not is_by_import:
+            # A library seldom has a class of the same name as the project's.
+            merged = self._merged.without_java_libraries(place, use.word)
         if merged.state is not State.MISSING:
             return None
         for path, name in reversed(own.links):  # the definition says more than an import of it

@@ -114,11 +114,18 @@ class LocalRemover:
         return not self.side.version(path) and ignored_files.is_ignored(self._changes, path)
 
     def _change(self, path: str) -> FileChange:
-        """A moved file of Go or Java counts as deleted, since its names may have left their package."""
+        """A moved file counts as deleted where its old import may still resolve, without its names.
+
+        That is so in Go and Java, and where cart.py has become a part of the package cart/.
+        """
         family, old = parsers.family(path), self._changes.in_base(path)
-        if family in ("Go", "Java") and not self.side.version(path):
-            return FileChange(path, path, old, "", self._code.changed_lines(family, old, ""))
-        return self._changes.change(path)
+        if self.side.version(path):
+            return self._changes.change(path)
+        if family not in ("Go", "Java"):
+            change = self._changes.change(path)
+            if posixpath.dirname(change.path) != posixpath.splitext(path)[0]:
+                return change
+        return FileChange(path, path, old, "", self._code.changed_lines(family, old, ""))
 
     def _touched(self, change: FileChange, name: str) -> list[Definition]:
         # The base's version is parsed first: it is the same at the next edit, and mostly settles the question.

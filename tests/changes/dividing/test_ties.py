@@ -182,6 +182,10 @@ def test_each_can_append_an_object_to_json(box):
             },
         ),
         ("cart", {"go.mod": "module shop", "cart/a.go": "A+package cart", "b.go": 'package b|B+import _ "shop/cart"'}),
+        (
+            "gross",
+            {"a.js": "x;|A+export let gross;", "a.d.ts": "export let gross;", "b.ts": "B+import { gross } from './a';"},
+        ),
         ("b.css", {"b.css": "A+a {}", "b.js": "B+import './b.css';|let y;"}),
         ("gross", {"a.rs": "impl A {|A+fn gross() {}|}", "b.rs": "fn y() {|B+assert!(a.gross());|}"}),
         ("fs", {"a.js": "A+import fs from 'fs';|let x;|let y;|B+fs.sync();"}),

@@ -40,6 +40,7 @@ WORKSPACE = {
     "core/src/tax.ts": "export type Rate = 1;\n",
     "unrelated.ts": TOTAL,
 }
+ALIAS = '{"compilerOptions": {"paths": {"@/*": ["./lib/*"]}}}'
 IMPORT = {"new.ts": "import { total } from '@shop/core';\n"}
 GO = {"go.mod": "module a.test/shop\n", "cart/sum.go": "package cart\n\nfunc Total() {}\n"}
 GO_USE = {"new.go": 'package main\n\nimport "a.test/shop/cart"\n\nvar a = cart.Total\n'}
@@ -108,6 +109,63 @@ CASES = {
         "total",
         True,
     ),
+    "moved with its alias": (
+        {"tsconfig.json": ALIAS, "lib/cart.ts": TOTAL},
+        {"tsconfig.json": ALIAS.replace("lib", "src"), "lib/cart.ts": None, "src/cart.ts": TOTAL},
+        {"new.ts": "import { total } from '@/cart';\n"},
+        "",
+        True,
+    ),
+    "moved Go module": (GO, dict.fromkeys(GO) | {f"api/{path}": GO[path] for path in GO}, GO_USE, "", True),
+    "dropped baseUrl": (
+        {"tsconfig.json": '{"compilerOptions": {"baseUrl": "."}}', "cart.ts": TOTAL},
+        {"tsconfig.json": "{}"},
+        {"new.ts": "import { total } from 'cart';\n"},
+        "cart",
+        False,
+    ),
+    "variable of a top-level loop": (
+        {"a.ts": "import path from 'path';\nlet a;\n"},
+        {"a.ts": "let a;\n"},
+        {"a.ts": "import path from 'path';\nlet a;\nfor (const path of a) { open(path); }\n"},
+        "",
+        True,
+    ),
+    "Go package named as a version": (
+        {"go.mod": "module shop\n", "api/v1/a.go": "package v1\n\nfunc Total() {}\n"},
+        {"api/v1/a.go": "package v1\n"},
+        {"new.go": 'package main\n\nimport "shop/api/v1"\n\nvar a = v1.Total\n'},
+        "Total",
+        True,
+    ),
+    "Java class beside a wildcard": (
+        {"a/Cart.java": JAVA},
+        {"a/Cart.java": None},
+        {"a/New.java": "package a;\nimport java.util.*;\nclass New { Cart cart; }\n"},
+        "Cart",
+        True,
+    ),
+    "Java import turned wildcard": (
+        {"A.java": "import java.util.List;\nclass A {}\n"},
+        {"A.java": "import java.util.*;\nclass A {}\n"},
+        {"A.java": "import java.util.List;\nclass A {}\nclass B { List<A> all; }\n"},
+        "",
+        True,
+    ),
+    "crate with sorted keys": (
+        {"Cargo.toml": '[package]\nauthors = ["A"]\nname = "shop"\n', "src/lib.rs": "pub fn total() {}\n"},
+        {"src/lib.rs": ""},
+        {"tests/new.rs": "use shop::total;\n"},
+        "total",
+        True,
+    ),
+    "module turned package": (
+        {"a.py": METHOD},
+        {"a.py": None, "a/__init__.py": "", "a/cart.py": METHOD},
+        {"b.py": "from a import Cart\n"},
+        "Cart",
+        False,
+    ),
     "hook for this name": ({"a.py": "old = 1\n"}, {"a.py": HOOK}, {"b.py": "from a import old\n"}, "", True),
     "never bound": ({"a.py": "total = 1\n"}, {"a.py": ""}, {"b.py": "import os\nprint(total)\n"}, "", True),
     "another class has the method": (
@@ -127,6 +185,14 @@ def test_the_binding_in_the_merge_decides(box, case):
     assert [found.name for found in pair.breaks()] == expected
     by_outline = pair.breaks(machines=received(pair.send_one()))
     assert [found.name for found in by_outline] == (expected if is_in_outline else [])
+
+
+@pytest.mark.parametrize(("root", "package"), [("src", "tests/shop"), ("src", "src"), ("libs/a", "libs/a/shop/core")])
+def test_python_is_resolved_past_mirrored_tests_stray_packages_and_namespaces(box, root, package):
+    path = f"{root}/shop/core/cart.py"
+    base = {path: "total = 1\n", f"{package}/__init__.py": ""}
+    pair = Pair(box, base, {path: ""}, {"tests/new.py": "from shop.core.cart import total\n"})
+    assert names(pair.breaks()) == [("gone", "total", "tests/new.py")]
 
 
 def test_a_long_chain_of_calls_is_searched_to_its_end(box):
