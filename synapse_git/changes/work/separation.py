@@ -67,7 +67,9 @@ def rewritten(block: Sequence[Line]) -> set[Line]:
     below = {line.added_by: NOBODY for line in block if line.added_by and line.removed_by}
     for line, above in reversed(with_adders_above):
         if line.removed_by:
-            if not line.added_by or not line_order.overlap(line.removed_by, above | below[line.added_by]):
+            if not line.added_by or line.is_only_deleted:
+                continue
+            if not line_order.overlap(line.removed_by, above | below[line.added_by]):
                 continue
             gone.add(line)
         elif line.added_by in below and is_significant(line.text):
@@ -167,7 +169,9 @@ def _stripped(line: Line, strip: Strip) -> Line | None:
     adders = strip(line.added_by)
     if line.added_by and not adders:
         return None
-    return line._replace(added_by=adders, removed_by=strip(line.removed_by))
+    removers = strip(line.removed_by)
+    is_only_deleted = line.is_only_deleted and bool(removers)
+    return line._replace(added_by=adders, removed_by=removers, is_only_deleted=is_only_deleted)
 
 
 def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:

@@ -30,6 +30,7 @@ class Line(NamedTuple):
 
     ``touch_up``: the last one that another agent has made to an uncommitted line. The line is still its adder's.
     ``corrects``: the agent that the person has corrected by adding or removing this line; see `line_corrections`.
+    ``is_only_deleted``: the write that removed this uncommitted line added nothing to the file.
     """
 
     text: bytes
@@ -37,6 +38,7 @@ class Line(NamedTuple):
     removed_by: Writers = NOBODY
     touch_up: TouchUp | None = None
     corrects: Writers = NOBODY
+    is_only_deleted: bool = False
 
     @property
     def is_crossing(self) -> bool:
@@ -205,10 +207,19 @@ def write(
         undone += [] if exact else segment.undone()
         done = segment.high
     result += lines[done:]
+    if not any(hunk.new for hunk in hunks):
+        _mark_only_deleted(result)
     if new_touch_ups := [touch_up for segment in segments for touch_up in segment.new_touch_ups]:
         result = _with_crossings(result, new_touch_ups)
     result, cancelled = _realigned(result) if may_realign else (result, [])
     return Written(result, undone if exact else undone + cancelled)
+
+
+def _mark_only_deleted(lines: list[Line]) -> None:
+    """Mark the uncommitted lines that were just removed, so that no neighbour counts as their replacement."""
+    for index, line in enumerate(lines):
+        if line.added_by and line.removed_by == FRESH:
+            lines[index] = line._replace(is_only_deleted=True)
 
 
 def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
@@ -664,7 +675,9 @@ class _Segment:
 
 
 def _revived(line: Line) -> Line:
-    return line._replace(removed_by=NOBODY) if line.added_by else Line(line.text, touch_up=line.touch_up)
+    if line.added_by:
+        return line._replace(removed_by=NOBODY, is_only_deleted=False)
+    return Line(line.text, touch_up=line.touch_up)
 
 
 def is_reformatted(original: Line, line: Line) -> bool:

@@ -209,6 +209,7 @@ class Run(msgspec.Struct, frozen=True, omit_defaults=True):
     texts: tuple[bytes, ...] = ()
     touch_up: TouchUp | None = None
     corrects: Writers = NOBODY
+    is_only_deleted: bool = False
 
 
 class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -223,10 +224,10 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         if owned.lines is None:
             return cls(None, owned.whole, owned.removals)
         runs = []
-        for (added_by, removed_by, touch_up, corrects), group in groupby(owned.lines, _WITHOUT_TEXT):
+        for (added_by, removed_by, touch_up, corrects, is_only_deleted), group in groupby(owned.lines, _WITHOUT_TEXT):
             lines = list(group)
             texts = tuple(line.text for line in lines) if removed_by else ()
-            runs.append(Run(len(lines), added_by, removed_by, texts, touch_up, corrects))
+            runs.append(Run(len(lines), added_by, removed_by, texts, touch_up, corrects, is_only_deleted))
         return cls(tuple(runs), owned.whole)
 
     @property
@@ -247,7 +248,7 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         at = 0
         for run in self.runs:
             run_texts = run.texts or texts[at : at + run.count]
-            model = Line(b"", run.added_by, run.removed_by, run.touch_up, run.corrects)
+            model = Line(b"", run.added_by, run.removed_by, run.touch_up, run.corrects, run.is_only_deleted)
             lines += line_owners.marked_like(model, run_texts)
             at += 0 if run.texts else run.count
         return Owned(lines, self.whole)
@@ -286,6 +287,7 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
                 run.texts,
                 of_touch_up(run.touch_up),
                 changed(run.corrects),
+                run.is_only_deleted,
             )
             for run in self.runs or ()
         ]

@@ -1,5 +1,7 @@
 """An uncommitted line that another writer has deleted."""
 
+import pytest
+
 from tests.changes.recorded import Recorded
 
 
@@ -10,3 +12,29 @@ def test_a_line_of_the_deleter_further_down_is_no_replacement(box):
     repo.edit("ben", "new.py", "print(debug)\n", "")
     patch = repo.synapse("diff", "ana")
     assert "+kept" in patch and "debug" not in patch
+
+
+@pytest.mark.parametrize("neighbour", ["top = 1\n", "end = 3\n"])
+@pytest.mark.parametrize("deletes_first", [True, False])
+def test_another_edit_of_the_deleter_beside_it_is_no_replacement(box, neighbour, deletes_first):
+    repo = Recorded(box, {"f.py": "top = 1\nend = 3\n"})
+    repo.write("ana", "f.py", "import os\ntop = 1\nprint(debug)\nend = 3\n")
+    written = repo.read("f.py")
+    edits = [(neighbour, "more = 2\n"), ("print(debug)\n", "")]
+    if deletes_first:
+        edits.reverse()
+    for old, new in edits:
+        repo.edit("ben", "f.py", old, new)
+    patch = repo.synapse("diff", "ana")
+    assert "+import os" in patch and "debug" not in patch
+    repo.undo("ben")
+    assert repo.read("f.py") == written
+
+
+def test_a_deleted_line_that_came_back_can_be_rewritten(box):
+    repo = Recorded(box, {"f.py": "top = 1\n"})
+    repo.write("ana", "f.py", "import os\ntop = 1\nprint(debug)\n")
+    repo.edit("ben", "f.py", "print(debug)\n", "")
+    repo.undo("ben")
+    repo.edit("ben", "f.py", "print(debug)\n", "print(top)\n")
+    assert "+print(debug)" in repo.synapse("diff", "ana")
