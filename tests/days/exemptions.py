@@ -38,7 +38,6 @@ class Exemption(enum.Enum):
     NEWS = "6 items of news that were left unread"
     SEVERAL_WRITERS = "7 changes that more than one writer has made"
     REWRITTEN = "7 lines in their writer's diff that an agent has since replaced"
-    REWRITTEN_IN_STEPS = "7 lines in their writer's diff that an agent has removed, and written beside in another edit"
     COPY = "7 changes that add or remove one of several copies of a line, or half of a move"
     COMMIT_REFUSED = "7 commits, splits and undos refused for a file with another's changes"
     TAKEN_ALONG = "7 changes of others that an agent may take along or leave"

@@ -136,15 +136,6 @@ class Loss:
     follows_a_yes: bool
 
 
-class Gap(NamedTuple):
-    """Where an agent has removed another's ``mark``. A neighbour is empty at the edge of the file."""
-
-    remover: Session
-    mark: str
-    above: str
-    below: str
-
-
 @dataclass
 class Facts:
     """
@@ -164,7 +155,6 @@ class Facts:
     ``removers``: all who have ever taken a mark out of the files.
     ``deleters``: who last deleted or moved each path of a worktree.
     ``replaced``: the marks that an agent's edit has replaced, and that were not its own.
-    ``replaced_in_steps``: the marks of the ``gaps`` at which their remover has a line of its own.
     ``copied``: the marks that have been in two source files of one worktree.
     ``copy_cutters``: all who have removed one of two copies of a mark.
     ``rejected``: the uncommitted marks that a person has removed, and not brought back.
@@ -195,8 +185,6 @@ class Facts:
     removers: dict[str, set[Actor]] = field(default_factory=dict)
     deleters: dict[tuple[Path, str], Actor] = field(default_factory=dict)
     replaced: Marks = NONE
-    gaps: list[Gap] = field(default_factory=list)
-    replaced_in_steps: Marks = NONE
     copied: Marks = NONE
     copy_cutters: dict[str, set[Actor]] = field(default_factory=dict)
     rejected: Marks = NONE

@@ -18,7 +18,7 @@ from tests.days.facts import Act, Actor, Kind, Turn
 from tests.days.machine import Machine
 from tests.days.marks import Marks
 from tests.days.oracle import Change
-from tests.days.properties import corrections, no_doubt, replacements, same_order
+from tests.days.properties import corrections, no_doubt, same_order
 from tests.days.session import Session
 from tests.days.snapshot import Worktree
 
@@ -41,7 +41,6 @@ def watch(day: Day, act: Act) -> None:
         day.facts.moved_by[act.actor] = day.facts.moved_by.get(act.actor, marks.NONE) | act.moved
     _note_adopted(day, act)
     _note_cut_copies(day, act)
-    replacements.watch(day, act)
     if "--beside" not in act.command:
         day.facts.replaced -= act.added
     if act.kind is Kind.EDIT and act.added and isinstance(act.actor, Session):
@@ -112,11 +111,11 @@ def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
 def _rewritten(day: Day, worktree: Worktree, name: str, changes: Marks) -> set[str]:
     """The writer's own lines on which an agent has built. Its diff may show them as they were written."""
     found = set()
-    for mark in (day.facts.replaced | day.facts.replaced_in_steps) - marks.find("".join(worktree.sources.values())):
+    for mark in day.facts.replaced - marks.find("".join(worktree.sources.values())):
         makers = day.facts.makers.get((worktree.machine, f"+{mark}"), ())
         if f"+{mark}" in changes and any(name_of(day, maker) == name for maker in makers):
             found.add(f"+{mark}")
-            day.exempt(Exemption.REWRITTEN if mark in day.facts.replaced else Exemption.REWRITTEN_IN_STEPS)
+    day.exempt(Exemption.REWRITTEN, len(found))
     return found
 
 
