@@ -16,7 +16,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.plumbing.pack import Pack
 from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
-from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.lines.writers import Chosen, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
@@ -63,11 +63,15 @@ def patch(
     own = [file for file in files if any(map(chosen, file.owners))]
     if not own:
         return b""
+
+    def earlier(writer: Writer) -> bool:
+        # One name at a time: two together would also select what either of them may have written.
+        return any(by(name)(writer) for name in after)
+
     with _scratch(work.tree) as scratch:
         places = (file.place_for(chosen) for file in own)
         old = {file.path: file.base for file in places if file.base}
         new = _entries(scratch, own, chosen)
-        earlier = by(*after)
         created = [file for file in own if after and _is_created_by(work, file, earlier)]
         old |= _entries(scratch, created, earlier)
         new |= _entries(scratch, created, lambda writer: earlier(writer) or chosen(writer))

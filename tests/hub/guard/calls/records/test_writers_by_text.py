@@ -85,6 +85,16 @@ def test_the_texts_outlast_the_hub_and_are_not_stored_as_text(box, repo, agents)
     assert added(box) == {"claude-1": ["item_d = load(3, cache=True)"]}
 
 
+def test_diff_shows_an_uncertain_file_once_after_the_changes_of_both_candidates(box, repo, agents):
+    for number, agent in enumerate(agents):
+        agent.write(f"src/own{number}.py")
+    calls = [begin(agent, "make") for agent in agents]
+    box.write("one.gen", "generated\n")
+    for agent, call in zip(agents, calls, strict=True):
+        agent.end(call)
+    assert box.synapse("diff").out.count("+generated") == 1
+
+
 def test_an_uncertain_line_is_nobodys_until_a_candidate_names_its_file(box, repo, agents):
     calls = [begin(agent, "make") for agent in agents]
     for path in ("one.gen", "two.gen"):
