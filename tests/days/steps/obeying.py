@@ -86,3 +86,6 @@ def _obey(day: Day, actor: Actor, root: Path, command: str, message: str, wanted
     if "--beside" in command and act.paths:
         day.run(act.machine, root, f"rm {' '.join(sorted(act.paths))}")
     chores.end_conflict(day, actor, root)
+    for worktree in day.now.worktrees_of(act.machine):
+        if command.startswith(f"cd {worktree.root} "):
+            chores.end_conflict(day, act.machine, worktree.root)
