@@ -15,8 +15,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.plumbing.pack import Pack
 from synapse_git.changes.plumbing.scratch import scratch_directory
-from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
-from synapse_git.history.lines.writers import Chosen, Writer
+from synapse_git.changes.work.checkout_work import Blob, Counts, FileWork, Work, by
+from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
@@ -63,11 +63,7 @@ def patch(
     own = [file for file in files if any(map(chosen, file.owners))]
     if not own:
         return b""
-
-    def earlier(writer: Writer) -> bool:
-        # One name at a time: two together would also select what either of them may have written.
-        return any(by(name)(writer) for name in after)
-
+    earlier = _by_any(after)
     with _scratch(work.tree) as scratch:
         places = (file.place_for(chosen) for file in own)
         old = {file.path: file.base for file in places if file.base}
@@ -76,6 +72,27 @@ def patch(
         old |= _entries(scratch, created, earlier)
         new |= _entries(scratch, created, lambda writer: earlier(writer) or chosen(writer))
         return scratch.diff([(old, new)], options)
+
+
+def counts(work: Work, files: Iterable[FileWork], chosen: Chosen, *, after: Sequence[str] = ()) -> Counts:
+    """The files and lines in `patch`. Raises: CheckoutError."""
+    own = [file for file in files if any(map(chosen, file.owners))]
+    earlier = _by_any(after)
+    counted: list[tuple[int, int]] = []
+    created = []
+    for file in own:
+        if _is_created_by(work, file, earlier):
+            created.append(file)
+        else:
+            counted.append(work.count(file, chosen))
+    for listing in parsed_stats(patch(work, created, chosen, TO_COUNT, after=after)):
+        counted += [(stat.added, stat.removed) for stat in listing]
+    return Counts(len(own), sum(added for added, _ in counted), sum(removed for _, removed in counted))
+
+
+def _by_any(names: Sequence[str]) -> Chosen:
+    """Select each name's changes. `by` with two names would also select what is uncertain between them."""
+    return lambda writer: any(by(name)(writer) for name in names)
 
 
 def _is_created_by(work: Work, file: FileWork, chosen: Chosen) -> bool:

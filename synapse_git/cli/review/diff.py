@@ -138,9 +138,9 @@ def _text(
     color = "--color" in options
     sections = []
     for position, name in enumerate(names):
-        heading = f"# {work_access.called(context, name)}" + (
-            "" if stat else f": {summary(_counts(work, files, name))}"
-        )
+        heading = f"# {work_access.called(context, name)}"
+        if not stat:
+            heading += f": {summary(patches.counts(work, files, by(name), after=names[:position]))}"
         heading = f"\x1b[1;33m{heading}\x1b[m" if color else heading
         section = patches.patch(work, files, by(name), options, after=names[:position])
         sections.append(f"{heading}\n".encode() + section if headings else section)
@@ -150,11 +150,6 @@ def _text(
 def summary(counts: Counts) -> str:
     """``2 files, +5 -1``."""
     return f"{counts.files} file{'s' * (counts.files != 1)}, +{counts.added} -{counts.removed}"
-
-
-def _counts(work: Work, files: Sequence[FileWork], name: str) -> Counts:
-    counted = [work.count(file, by(name)) for file in files if any(map(by(name), file.owners))]
-    return Counts(len(counted), sum(added for added, _ in counted), sum(removed for _, removed in counted))
 
 
 def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -> dict[str, Any]:
@@ -171,7 +166,7 @@ def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -
                 "others": names_of(file.others(chosen)),
             }
         )
-    counts = _counts(work, files, name)
+    counts = patches.counts(work, files, chosen)
     document = {"writer": name, "added": counts.added, "removed": counts.removed, "files": rows}
     if stat:
         return document

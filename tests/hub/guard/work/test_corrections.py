@@ -153,6 +153,7 @@ def test_a_correction_in_a_new_file_is_shown_as_a_change_of_it(box, agent):
     box.write("new.py", CORRECTED["reworded"])
     shown = box.synapse("diff", "--", "new.py").out
     assert shown.count("new file") == 1 and "-    return text[:20]" in shown
+    assert "# you: 1 file, +1 -1" in shown
     (box.cwd / "new.py").unlink()
     box.run("git", "apply", stdin=shown.encode())
     assert (box.cwd / "new.py").read_text() == CORRECTED["reworded"]
