@@ -433,21 +433,16 @@ def test_routes_reference_is_complete() -> None:
 def test_events_reference_is_complete() -> None:
     """Every kind of event, and every field of it; of those that are no longer written, the kind."""
     text = (REFERENCE / "events.md").read_text()
-    groups = _sections(text, 2)
-    retired = _rows(groups.pop("No longer written"))
+    sections = _sections(text, 3)
+    written = events.KINDS.keys() - RETIRED.keys()
+    assert set(sections) == written
+    retired = _rows(_sections(text, 2)["No longer written"])
     assert {kind for row in retired for kind in _codes(row[0])} == RETIRED.keys()
-
-    # Evidence has a section for each event. The other groups have a row for each.
-    listed = {}
-    for kind, section in _sections(groups.pop("Evidence"), 3).items():
-        listed[kind] = [field for row in _rows(section) for field in _codes(row[0])]
-    for group in groups.values():
-        for kind, fields, _ in _rows(group):
-            listed[kind.strip("`")] = _codes(fields)
-
-    assert listed.keys() == events.KINDS.keys() - RETIRED.keys()
-    for kind, fields in listed.items():
-        assert sorted(fields) == sorted(set(events.KINDS[kind].__struct_fields__) - {"at"}), kind
+    for kind in written:
+        event = events.KINDS[kind]
+        items = re.findall(r"^- (.*?): ", sections[kind], flags=re.MULTILINE)
+        fields = [field for item in items for field in _codes(item)]
+        assert sorted(fields) == sorted(set(event.__struct_fields__) - {"at"}), kind
 
 
 def test_environment_reference_names_every_variable() -> None:
