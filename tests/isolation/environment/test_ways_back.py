@@ -101,7 +101,7 @@ def test_dependencies_from_anothers_lock_file_are_named(project, box):
     assert project.alone("true", "--of", "ana")["notes"] == []
 
 
-def test_what_was_left_out_is_named_only_when_the_command_fails(project, box):
+def test_what_was_left_out_is_named_only_when_the_command_fails(project, box, monkeypatch):
     project.run("you", "echo data/wanted >.worktreeinclude; git add .; git commit -qm include")
     for path in ("src/build/out", "data/wanted", "data/images/a", "src/__pycache__/x.pyc"):
         box.write(path)
@@ -112,6 +112,7 @@ def test_what_was_left_out_is_named_only_when_the_command_fails(project, box):
     assert project.alone("false", "--clean")["notes"][0].startswith("Git ignores data/images, large.local, src/build,")
     assert "src/build" not in project.alone("mkdir src/build; false", "--clean")["notes"][0]
 
+    monkeypatch.setattr(places, "_SYSTEM_PLACES", ())  # this machine may have copies of its own there
     use = places.disk_use(box.env)
     assert use.is_complete and use.copies >= 1 and use.size_bytes > 0 and box.env["TMPDIR"] in use.describe()
 
