@@ -592,7 +592,8 @@ def test_a_deletion_that_a_stash_has_too_is_the_agents_unless_git_made_it(box, c
     repo = Recorded(box, {"f": numbered()})
     repo.begin_turn("ana")
     repo.run("you", "rm f")
-    repo.run("you", "git stash -q")
+    # A slow stash writes the index in a later second than its commit's date.
+    repo.run("you", 'GIT_COMMITTER_DATE="$(($(date +%s) - 2)) +0000" git stash -q')
     repo.run("ana", command)
     assert ("-line 1" in shown(repo, "--turn", "1")) == is_own
 

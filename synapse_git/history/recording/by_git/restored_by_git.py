@@ -152,10 +152,19 @@ class GitReturns:
             is_applied = is_whole or (change.size and _contains(added, removed, change))
             # A newer entry holds only lines that the history knows, and those that the call itself has written.
             if is_applied and stash.seen < (began := draft.cause.began or draft.reading.changed_at):
-                since = began if draft.reading.mode else stash.seen  # the time of a deletion is not known
+                since = began if draft.reading.mode else self._end_of_stash(draft, stash)
                 if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=since):
                     self._give_to_maker(draft, stash, change, is_whole=is_whole)
                 return
+
+    def _end_of_stash(self, draft: Draft, stash: Stash) -> float:
+        """A time by which the stash had ended. It stands in for the time of a deletion, which is not known.
+
+        The entry's date can be too early, since `git stash` writes the index after its commit.
+        """
+        entries = (stored.entry for stored in self._store.entries_in_any_worktree(draft.path))
+        recorded_at = [entry.at for entry in entries if entry.stash == stash.commit.id]
+        return max(stash.seen, min(recorded_at, default=0.0))
 
     def _may_have_popped(self, draft: Draft) -> bool:
         """The person's lines go to an agent only if Git has written them."""
