@@ -223,7 +223,7 @@ def _patch_steps(patch: str, is_this_file: Callable[[str], bool]) -> list[Step] 
             return None
         hunks = [*_patch_hunks(body)]
         found = [*(found or ()), *([Overwrite("".join(hunk.new for hunk in hunks))] if verb == "Add" else hunks)]
-    return found and [step for step in found if isinstance(step, Overwrite) or step.old]
+    return found and [step for step in found if not isinstance(step, Replace) or step.old]
 
 
 def _patch_hunks(body: str) -> Iterator[Replace]:
