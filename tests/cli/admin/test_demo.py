@@ -33,6 +33,7 @@ def test_two_machines_show_a_claim_a_refusal_and_a_warning_and_leave_nothing(box
     ]
     places = [ended.out.index(text) for text in story]
     assert places == sorted(places) and "remember-me" in ended.out
+    assert "You are claude" not in ended.out and "another terminal" not in ended.out
     assert list(scratch.iterdir()) == [] and not (box.state / "hub.toml").exists()
     assert len(hubs) == 2
     until(lambda: all(map(has_ended, hubs)))

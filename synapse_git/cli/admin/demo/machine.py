@@ -38,6 +38,7 @@ class Machine(NamedTuple):
         self.run("git init -q", "git add .", "git commit -q -m first")
 
     def install_hooks(self) -> None:
+        self.run("git config synapse.guard.brief false")  # no model is here to read it
         self.run("synapse-git install", "synapse-git agents install claude --user")
 
 

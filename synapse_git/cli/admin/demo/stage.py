@@ -102,7 +102,20 @@ def _act(scene: Scene) -> Ended:
         env = {**env, "CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": session}
     if scene.edit:
         return _edit(session, scene.edit, env, root)
+    if session:
+        return _run(session, scene.command, env, root)
     return run_program(["sh", "-c", scene.command], env, root)
+
+
+def _run(session: str, command: str, env: Mapping[str, str], root: str) -> Ended:
+    """Run a shell command between its two hooks, as Claude Code does."""
+    call = {"session_id": session, "cwd": root, "tool_name": "Bash", "tool_input": {"command": command}}
+    answer = _hook("PreToolUse", call, env, root)
+    if answer.get("permissionDecision") in ("deny", "ask"):
+        return Ended(EXIT_REFUSED, answer["permissionDecisionReason"])
+    ended = run_program(["sh", "-c", command], env, root)
+    _hook("PostToolUse", call, env, root)
+    return ended
 
 
 def _edit(session: str, edit: Edit, env: Mapping[str, str], root: str) -> Ended:
