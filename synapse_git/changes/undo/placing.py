@@ -13,6 +13,7 @@ from synapse_git.changes.undo.steps import Proposal, Span, Step, present_version
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
+from synapse_git.history.storage.file_owners import Owned
 
 
 class UndoneFile(NamedTuple):
@@ -20,7 +21,7 @@ class UndoneFile(NamedTuple):
 
     ``lines``: its replayed line owners, if it is text. ``span``: when it was ``target``, if it ever was.
     ``heir``: whose the lines are that come back, if only one writer had changes in the file.
-    ``is_committed``: see `Step`.
+    ``is_committed``, ``owned``: see `Step`.
     """
 
     source: str
@@ -30,6 +31,7 @@ class UndoneFile(NamedTuple):
     span: Span | None
     heir: Writer | None
     is_committed: bool = False
+    owned: Owned | None = None
 
 
 def add_steps(
@@ -50,12 +52,12 @@ def add_steps(
         old, new = leaving.get(path), arriving.get(path)
         step = Step(path, work.store.file(work.worktree, path), MISSING, raw=True, heir=heir)
         if new:
-            step = step._replace(target=new.target, heir=new.heir or heir)
+            step = step._replace(target=new.target, heir=new.heir or heir, owned=new.owned)
         if old and old.destination not in ("", path):
             step = step._replace(moves_to=old.destination)
         file = arriving.get(path) or leaving[path]
         if file.is_committed:
-            step = step._replace(heir=file.heir, is_committed=True)
+            step = step._replace(heir=file.heir, owned=None, is_committed=True)
         if old in (None, file) and {file.source, file.destination} <= {"", path}:
             step = step._replace(lines=file.lines)
         if step.target != versions.load(present[path]):

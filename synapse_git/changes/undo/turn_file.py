@@ -21,7 +21,8 @@ from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Blob, Work, names_of
 from synapse_git.history.lines import line_matching, line_owners, line_refactorings
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo import refs
 
@@ -222,13 +223,17 @@ class TurnFile:
     def _becomes(self, target: Blob, lines: list[Line] | None, span: Span | None = None) -> UndoneFile:
         source = self.path if self._now.mode else ""
         destination = self._earlier_path() if target.mode else ""
-        return UndoneFile(source, destination, target, lines, span, self._earlier_owner())
+        owners = self._earlier_owners()
+        if len(names_of(owners)) == 1:
+            return UndoneFile(source, destination, target, lines, span, min(owners))
+        # A filtered file has no lines that would keep each writer's share.
+        shared = Owned(None, owners) if owners and self._is_filtered else None
+        return UndoneFile(source, destination, target, lines, span, None, owned=shared)
 
-    def _earlier_owner(self) -> Writer | None:
-        """The one who had changes in the file before the turns. None for nobody, or for several."""
+    def _earlier_owners(self) -> Writers:
+        """Who had changes in the file before the turns."""
         first = self._own_changes(self._changes)[0].stored
-        owners = first.entry.owners if first else NOBODY
-        return min(owners) if len(names_of(owners)) == 1 else None
+        return first.entry.owners if first else NOBODY
 
     def _cut(self, first: Blob, target: Blob, now: Blob, selection: separation.Selection, *, is_earlier: bool) -> Cut:
         paths = Paths(

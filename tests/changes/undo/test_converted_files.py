@@ -1,4 +1,4 @@
-"""Undo the rename of a file that Git stores in another form."""
+"""Undo changes to a file that Git stores in another form."""
 
 import shutil
 
@@ -26,3 +26,17 @@ def test_both_halves_of_a_rename_in_lfs_are_one_change(box):
     repo.begin_turn("ana")
     repo.run("ana", "mv f g")
     assert len(repo.undo("ana", turn=1, lists_changes=True, dry_run=True).changes) == 1
+
+
+@pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
+def test_a_file_in_lfs_is_still_the_persons_too_after_the_undo_of_a_later_turn(box):
+    repo = Recorded(box, {"f": numbered()})
+    repo.run("you", "git lfs install --skip-repo; git lfs track f; git add --renormalize .; git add .")
+    repo.run("you", "git commit -qm lfs")
+    repo.run("you", "echo MINE >>f")
+    for line in ("first\n", "second\n"):
+        repo.begin_turn("ana")
+        repo.write("ana", "f", line + repo.read("f"))
+    assert not repo.undo("ana", turn=2).left
+    assert repo.read("f") == "first\n" + numbered() + "MINE\n"
+    assert "diff --git a/f" in repo.synapse("diff", "you")
