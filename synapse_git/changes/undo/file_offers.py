@@ -102,6 +102,18 @@ class FileOffers:
                 return True
         return False
 
+    def texts_of_changes(self) -> Iterator[tuple[Offer, Sequence[bytes], Sequence[bytes]]]:
+        """Each change of text, with the lines that it removed and those that it added."""
+        earlier = line_matching.split(self._target.content or b"")
+        is_new = self._is_text and not self._target.mode
+        is_deleted = steps.is_text(self._target) and not self._now.mode
+        if self.whole and (is_new or is_deleted):
+            yield self.whole, earlier, self._texts
+        shift = 0
+        for offer, (start, end, count) in self.hunks.items():
+            yield offer, earlier[start + shift : start + shift + count], self._texts[start:end]
+            shift += count - (end - start)
+
     def only(self, chosen: Sequence[Offer]) -> tuple[Step, Cut]:
         """The step that undoes these hunks. The file keeps its name and mode."""
         lines = hunks.only_at([self.hunks[offer] for offer in chosen], self._lines, self._strip)

@@ -7,30 +7,50 @@ from collections.abc import Collection, Sequence
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.undo.file_offers import FileOffers
+from synapse_git.changes.undo.move_halves import MoveHalves
 from synapse_git.changes.undo.request import Left, LineRange, Offer, Request
 from synapse_git.changes.undo.steps import Proposal
+from synapse_git.changes.work.checkout_work import matches
 
 _LINKED = "it exchanges names with another file. Choose both files"
 _SHOWN_PLACES = 10
 
 
-def apply(files: Sequence[FileOffers], request: Request, proposal: Proposal) -> None:
-    """Take all that was not chosen out of ``proposal``. Raises: UsageError, for an outdated choice."""
-    chosen = {file.path: _in_ranges(file, request.lines) for file in files}
+def other_ends(files: Sequence[FileOffers], request: Request) -> set[str]:
+    """The paths that ``request`` does not name, but that have the other half of a move which it does name."""
+    named = [file for file in files if matches(file.path, request.pathspecs)]
+    halves = MoveHalves(files).complete(_in_ranges(named, request.lines))
+    return {offer.path for offer in halves} - {file.path for file in named}
+
+
+def apply(files: Sequence[FileOffers], request: Request, proposal: Proposal, unnamed: Collection[str]) -> None:
+    """Take all that was not chosen out of ``proposal``. ``unnamed``: the `other_ends`.
+
+    Raises: UsageError, for an outdated choice.
+    """
+    moves = MoveHalves(files)
     if request.changes:
-        chosen = _by_id(files, set(request.changes))
+        wanted = moves.complete(_by_id(files, set(request.changes)))
+    else:
+        named = [file for file in files if file.path not in unnamed]
+        wanted = moves.complete(_in_ranges(named, request.lines))
+    chosen = {}
+    for file in files:
+        chosen[file.path] = [offer for offer in file.offers if offer in wanted]
+    proposal.left = [place for place in proposal.left if place.path not in unnamed]
+    if request.changes:
         proposal.is_narrowed = bool(proposal.obstacles or proposal.left)
         proposal.obstacles = [place for place in proposal.obstacles if chosen.get(place.path)]
         proposal.cuts = {path: cut for path, cut in proposal.cuts.items() if path in proposal.steps}
         proposal.left.clear()  # they were listed with the offers
     else:
         _check_ranges(files, request.lines, proposal)
-    parts = [file for file in files if not _is_all(file, chosen[file.path], request)]
+    parts = [file for file in files if not _is_all(file, chosen[file.path], request, unnamed)]
     for file in parts:
         proposal.withdraw(file.path)
     for file in files:
         offers = chosen[file.path]
-        proposal.chosen += offers
+        proposal.chosen += map(moves.labelled, offers)
         if offers and file in parts:
             step, proposal.cuts[file.path] = file.only(offers)
             proposal.add(step)
@@ -39,29 +59,32 @@ def apply(files: Sequence[FileOffers], request: Request, proposal: Proposal) -> 
     proposal.is_narrowed |= bool(parts or request.lines)
 
 
-def _is_all(file: FileOffers, chosen: Sequence[Offer], request: Request) -> bool:
+def _is_all(file: FileOffers, chosen: Sequence[Offer], request: Request, unnamed: Collection[str]) -> bool:
     """Does the file's whole undo stand? It can be tied at a place that has no hunk, and so was not chosen."""
-    is_by_hunk = request.changes or any(lines.path == file.path for lines in request.lines)
+    is_by_hunk = request.changes or file.path in unnamed or any(lines.path == file.path for lines in request.lines)
     if is_by_hunk and file.has_overwritten_lines:
         return file.whole in chosen
     return file.whole in chosen or chosen == file.offers
 
 
-def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> dict[str, list[Offer]]:
-    chosen = {}
+def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> list[Offer]:
+    chosen = []
     for file in files:
-        chosen[file.path] = [offer for offer in file.offers if offer.id in ids]
-    if sum(map(len, chosen.values())) < len(ids):
+        chosen += [offer for offer in file.offers if offer.id in ids]
+    if len(chosen) < len(ids):
         raise UsageError("a file has changed since the questions began. Nothing was undone. Run the command again")
     return chosen
 
 
-def _in_ranges(file: FileOffers, ranges: Sequence[LineRange]) -> list[Offer]:
+def _in_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]) -> list[Offer]:
     """The changes that ``ranges`` choose. A file without a range was named as a whole."""
-    own = [lines for lines in ranges if lines.path == file.path]
-    if not own:
-        return file.offers
-    return [offer for offer in file.offers if any(lines.chooses(offer) for lines in own)]
+    chosen = []
+    for file in files:
+        own = [lines for lines in ranges if lines.path == file.path]
+        for offer in file.offers:
+            if not own or any(lines.chooses(offer) for lines in own):
+                chosen.append(offer)
+    return chosen
 
 
 def _check_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange], proposal: Proposal) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import glob
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from typing import NamedTuple
@@ -79,6 +80,8 @@ def plan(work: Work, request: Request) -> Plan:
     # An agent discards what it has inherited only by name.
     is_named = bool(request.pathspecs) and repo_paths.ROOT not in request.pathspecs
     inherited = is_named or not request.actor
+    other_ends = _other_ends_of_moves(work, request, inherited=inherited)
+    request = request._replace(pathspecs=[*request.pathspecs, *map(glob.escape, other_ends)])
     turns, ignored = None, list[Updated]()
     if request.last or request.turn or request.since:
         first = turn_review.find(work.store, request.writer, request.turn or request.since or None)
@@ -93,7 +96,7 @@ def plan(work: Work, request: Request) -> Plan:
     proposal.left += doubts.left(work, request, turns)
     if request.lines or request.changes or request.lists_changes:
         writers = turns.writers if turns else frozenset({request.undone_writer})
-        narrowing.apply([*file_offers.of(work, proposal, strip, writers)], request, proposal)
+        narrowing.apply([*file_offers.of(work, proposal, strip, writers)], request, proposal, other_ends)
     if proposal.is_narrowed or request.committed:
         trails = {path: trail for path, trail in trails.items() if proposal.unstages_all_of(path)}
     if (turns or proposal.is_narrowed) and not request.force:
@@ -126,6 +129,23 @@ def plan(work: Work, request: Request) -> Plan:
         with_markers,
         changes,
     )
+
+
+def _other_ends_of_moves(work: Work, request: Request, *, inherited: bool) -> set[str]:
+    """The files that an undo of single changes needs besides the named ones. Only the whole undo shows them."""
+    if not (request.pathspecs and (request.lines or request.changes or request.lists_changes)):
+        return set()
+    everywhere = request._replace(pathspecs=())
+    if request.last or request.turn or request.since:
+        first = turn_review.find(work.store, request.writer, request.turn or request.since or None)
+        turns = ChosenTurns(work, everywhere, first)
+        proposal, _ = _propose_turns(work, everywhere, turns, inherited=inherited)
+        files = file_offers.of(work, proposal, turns.strip, turns.writers)
+    else:
+        strip = by_writer.stripper(everywhere, inherited=inherited)
+        proposal, _ = _propose_writer(work, everywhere, strip)
+        files = file_offers.of(work, proposal, strip, frozenset({request.undone_writer}))
+    return narrowing.other_ends([*files], request)
 
 
 def _propose_turns(

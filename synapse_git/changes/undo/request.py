@@ -38,6 +38,7 @@ class Offer(msgspec.Struct, frozen=True):
 
     ``whole``: '' for a hunk, or else what happened to the file. ``first``, ``last``: the lines that it touches,
     0 for none. ``diff``: its lines and their context, each with its sign.
+    ``move``: the same for the halves of a move, which are undone together; '' for any other change.
     """
 
     id: str
@@ -46,6 +47,7 @@ class Offer(msgspec.Struct, frozen=True):
     first: int
     last: int
     diff: tuple[str, ...]
+    move: str = ""
 
     @property
     def lines(self) -> str:

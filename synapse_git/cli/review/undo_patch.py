@@ -27,21 +27,33 @@ def choose(offers: Sequence[Offer], env: Mapping[str, str]) -> list[Offer]:
     """Ask about each change, and return those to undo. Raises: UsageError, if the input is empty."""
     chosen = []
     standing_answers: dict[str, str] = {}
-    for number, offer in enumerate(offers, 1):
+    changes: dict[str, list[Offer]] = {}
+    for offer in offers:
+        changes.setdefault(offer.move or offer.id, []).append(offer)
+    for number, halves in enumerate(changes.values(), 1):
+        offer = halves[0]
         answer = standing_answers.get(offer.path)
         if answer is None:
-            _show(offer, env)
-            what = "all changes of this file" if offer.whole else "this change"
-            answer = _ask(f"({number}/{len(offers)}) Undo {what}")
+            for half in halves:
+                _show(half, env)
+            answer = _ask(f"({number}/{len(changes)}) {_question(offer)}")
         if not answer and number == 1 and not sys.stdin.isatty():
             raise UsageError("--patch needs answers on standard input. Or name a change: -- PATH:LINE")
         if answer in ("q", ""):
             break
         if answer in ("y", "a"):
-            chosen.append(offer)
+            chosen += halves
         if answer in ("a", "d") or (answer == "y" and offer.whole):
             standing_answers[offer.path] = answer
     return chosen
+
+
+def _question(offer: Offer) -> str:
+    if offer.move:
+        return "Undo this move"
+    if offer.whole:
+        return "Undo all changes of this file"
+    return "Undo this change"
 
 
 def _show(offer: Offer, env: Mapping[str, str]) -> None:

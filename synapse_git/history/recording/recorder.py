@@ -1,7 +1,7 @@
 """Bring the history of one checkout up to date: find what changed, and store it.
 
 In order, a file passes through `reading`, `mixed_calls`, `shares`, `drafts`, `fingerprint_losses`, `moved_files`,
-`returned_lines`, `parking`, `restored_by_git`, `copy_then_cut`, `file_snapshots`, `entries` and `git_moves`.
+`returned_lines`, `parking`, `restored_by_git`, `file_snapshots`, `entries`, `git_moves` and `block_moves`.
 
 A command records by itself while no hub does, so two processes may read the same change. The first one stores it. The
 other finds the file's record replaced when it is about to store, and begins its pass again.
@@ -21,6 +21,7 @@ from synapse_git.base import texts
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Cause
 from synapse_git.history.recording import entries, moved_files, settled_stamps, shares
+from synapse_git.history.recording.block_moves import BlockMoves
 from synapse_git.history.recording.by_git import committed_touch_ups, parking
 from synapse_git.history.recording.by_git.git_moves import GitMoves
 from synapse_git.history.recording.by_git.merge_result import MergeResult
@@ -35,7 +36,6 @@ from synapse_git.history.recording.drafts import Draft, draft, recorded_content
 from synapse_git.history.recording.entries import Change, Entries
 from synapse_git.history.recording.file_snapshots import Copier
 from synapse_git.history.recording.losses import fingerprint_losses, returned_lines, rewinds
-from synapse_git.history.recording.losses.copy_then_cut import CopiedLines
 from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.losses.survival import Survival
 from synapse_git.history.recording.name_swaps import RenamedNames, Versions
@@ -291,13 +291,14 @@ class Recorder:
             if head != self.head:
                 parking.give_back_edited(self.store, one)
         others = OtherFiles(self.store, self.id, {one.path for one in drafts if one.changed or one.reading.clean})
-        copied = CopiedLines(self.store, self.id, others, self.lines_to_protect)
-        for one in changed:
-            copied.follow(one)
         states = self._copier.states(drafts)
         branch = texts.said(refs.branch(self.tree.git_dir), most=None) if survival and drafts else ""
         maker = Entries(self.store, self.id, branch, survival, others)
         changes = [maker.change(one, state) for one, state in zip(drafts, states, strict=True)]
+        blocks = BlockMoves(self.store, self.id, self.lines_to_protect)
+        for one, change in zip(drafts, changes, strict=True):
+            if change:
+                blocks.note(one, change.entry)
         moves = GitMoves(self.store.blobs, self.tree.objects, self._stashes, git_returns.head_path)
         kept = {
             one.path: moves.entries(one, change.entry)
@@ -314,7 +315,7 @@ class Recorder:
                 parking.note(self.store, self.id, self.head, one)
                 for entry in kept.get(one.path, ()):
                     self.store.put_entry(self.id, one.path, entry)
-            copied.save()
+            blocks.save()
             committed_touch_ups.mark(self.store, self.id, drafts)
             self.store.synced(self.id, head)
         self.head = head

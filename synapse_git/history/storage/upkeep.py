@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
 from synapse_git.history.lines.writers import NOBODY, Writers
-from synapse_git.history.storage import damage, parked_lines, selection, thinning, turns
+from synapse_git.history.storage import clipboard, damage, parked_lines, selection, thinning, turns
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import FileSet, HistoryError, Store, Stored
@@ -109,6 +109,7 @@ def forget(store: Store, within: str) -> Forgotten:
         entries = [one for one in store.all_entries() if repo_paths.covers(within, one.path)]
         store.delete_entries([one.id for one in entries])
         parked_lines.forget(store, within)
+        clipboard.forget(store, within)
         for one in entries:
             paths.add(one.path)
             blobs.update(_blobs(one.entry))

@@ -94,18 +94,6 @@ class OtherFiles:
             rest = divide(rest, copies, Counter()).missing
         return rest
 
-    def copies(self, path: str, hunks: Sequence[Undone], by: Writer) -> Iterator[tuple[str, list[Undone]]]:
-        """The other files to which ``by`` has added some of ``hunks`` lately, each with those hunks."""
-        rest = list(hunks)
-        for other, copies in self._added_elsewhere(path, by):
-            found, rest = divide(rest, copies, Counter())
-            if found:
-                yield other, found
-
-    def lines(self, path: str) -> Sequence[Line]:
-        """Those of one of the `recent` files."""
-        return self._lines_of(self.recent[path])
-
     @cached_property
     def recent(self) -> dict[str, FileState]:
         """The files that were written last, and still differ from HEAD."""

@@ -21,8 +21,7 @@ from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording.losses import copy_then_cut
-from synapse_git.history.recording.losses.other_files import OtherFiles
+from synapse_git.history.recording import block_moves
 from synapse_git.history.recording.name_swaps import Versions
 from synapse_git.history.sharing import Shared
 from synapse_git.repo import git
@@ -149,9 +148,8 @@ class SharedFiles:
     def _copied(self, agent: str, file: SharedFile, lines: Sequence[Line], content: bytes) -> set[bytes]:
         """The lines of others that ``content`` lacks, but that the agent has copied to another file."""
         recorder = self._work.checkout(file.here).recorder
-        others = OtherFiles(recorder.store, recorder.id)
-        copies = copy_then_cut.find(others, file.path, lines, line_matching.split(content), Writer((agent,)))
-        return {copy.original.text for copy in copies}
+        after = line_matching.split(content)
+        return block_moves.copied_lines(recorder.store, recorder.id, file.path, lines, after, Writer((agent,)))
 
     def _check_commands(
         self, agent: str, file: SharedFile, commands: Sequence[Command], files: Iterable[SharedFile]

@@ -1,0 +1,153 @@
+"""A block that a turn removes and adds keeps its writers, and is one change."""
+
+import io
+
+import pytest
+
+from synapse_git.changes.undo.request import LineRange
+from synapse_git.cli.review import undo_patch
+from synapse_git.history.lines.writers import PERSON
+from synapse_git.history.storage import upkeep
+from tests.changes.recorded import Recorded, numbered
+
+BLOCK = "my first thought\n\nuse the second one\nmy third thought\n"
+FILES = {"f": numbered(30), "g": numbered(30).replace("line", "row")}
+WITH_BLOCK = FILES | {"f": FILES["f"].replace("line 5\n", BLOCK + "line 5\n")}
+
+BOTH = pytest.mark.parametrize("choice", [{}, {"last": True}], ids=["writer", "turn"])
+TARGETS = pytest.mark.parametrize("target", ["f", "g", "new"])
+
+
+def started(box, *, is_yours=True):
+    repo = Recorded(box, FILES if is_yours else WITH_BLOCK)
+    repo.write("you", "f", WITH_BLOCK["f"])
+    repo.begin_turn("claude-1")
+    return repo
+
+
+def cut(repo):
+    repo.edit("claude-1", "f", BLOCK, "")
+
+
+def paste(repo, path, block=BLOCK, writer="claude-1"):
+    earlier = repo.read(path) if (repo.root / path).exists() else ""
+    repo.write(writer, path, earlier + block)
+
+
+def yours(repo):
+    """By path, the lines that are on record as added by the person alone."""
+
+    def read(recorder):
+        found = {}
+        for path, state in recorder.store.files(recorder.id).items():
+            for line in recorder.owned(state).lines or ():
+                if line.added_by == {PERSON}:
+                    found[path] = found.get(path, "") + line.text.decode()
+        return found
+
+    return repo.with_recorder(read)
+
+
+@BOTH
+@TARGETS
+@pytest.mark.parametrize("cuts_first", [True, False])
+def test_your_block_stays_yours_through_a_move_and_its_undo(box, choice, target, cuts_first):
+    repo = started(box)
+    before = repo.picture()
+    if cuts_first:
+        cut(repo)
+    paste(repo, target)
+    if not cuts_first:
+        cut(repo)
+    assert yours(repo) == {target: BLOCK}
+    assert not repo.undo("claude-1", **choice).left
+    assert (repo.picture(), yours(repo)) == (before, {"f": BLOCK})
+
+
+@pytest.mark.parametrize("command", ["git checkout -q f", "rm f"])
+def test_a_command_may_cut_and_a_subagent_paste_in_another_layout(box, command):
+    repo = started(box)
+    repo.run("claude-1", command)
+    pasted = BLOCK.replace("\n\n", "\r\n    ").rstrip()
+    paste(repo, "g", pasted, writer="claude-1/sub")
+    assert yours(repo) == {"g": pasted}
+
+
+def test_your_one_line_moves_with_the_committed_block_around_it(box):
+    repo = started(box, is_yours=False)
+    repo.edit("you", "f", "second", "best")
+    block = BLOCK.replace("second", "best")
+    repo.edit("claude-1", "f", block, "")
+    paste(repo, "g", block)
+    assert yours(repo) == {"g": "use the best one\n"}
+
+
+def test_a_cut_is_pasted_only_once(box):
+    repo = started(box)
+    repo.edit("claude-1", "f", "line 20\n", "changed\n")
+    cut(repo)
+    paste(repo, "g")
+    paste(repo, "new")
+    assert yours(repo) == {"g": BLOCK}
+
+
+def test_a_cut_is_forgotten_with_its_file(box):
+    repo = started(box)
+    cut(repo)
+    repo.with_recorder(lambda recorder: upkeep.forget(recorder.store, "f"))
+    paste(repo, "g")
+    assert yours(repo) == {}
+
+
+def test_two_lines_another_agent_and_a_later_turn_make_no_move(box):
+    repo = started(box)
+    cut(repo)
+    paste(repo, "short", BLOCK.replace("third", "last"))
+    paste(repo, "other", writer="claude-2")
+    repo.begin_turn("claude-1")
+    paste(repo, "later")
+    assert yours(repo) == {}
+
+
+@BOTH
+@TARGETS
+@pytest.mark.parametrize(("half", "is_yours"), [("cut", False), ("paste", False)])
+def test_a_line_of_either_half_undoes_the_move_and_nothing_else(box, choice, target, half, is_yours):
+    repo = started(box, is_yours=is_yours)
+    repo.edit("claude-1", "f", "line 15\n", "changed\n")
+    repo.edit("claude-1", "g", "row 15\n", "altered\n")
+    before = repo.picture(), yours(repo)
+    cut(repo)
+    paste(repo, target)
+    end = repo.read(target).count("\n")
+    lines = LineRange("f", 5, 5) if half == "cut" else LineRange(target, end - 3, end)
+    assert not repo.undo("claude-1", lines.path, lines=[lines], **choice).left
+    assert (repo.picture(), yours(repo)) == before
+
+
+@pytest.mark.parametrize("committed", [False, True])
+def test_a_block_goes_back_into_its_deleted_file(box, committed):
+    repo = Recorded(box, FILES | {"old": BLOCK})
+    before = repo.picture()
+    repo.begin_turn("claude-1")
+    repo.run("claude-1", "cat old >>g; rm old")
+    if committed:
+        repo.run("you", "git commit -qam moved")
+    assert not repo.undo("claude-1", "g", lines=[LineRange("g", 31, 31)], last=True, committed=committed).left
+    assert repo.picture() == before
+
+
+@pytest.mark.parametrize("paths", [(), ("g",)])
+def test_patch_asks_once_for_a_move(box, paths, monkeypatch, capsys):
+    repo = started(box, is_yours=False)
+    repo.edit("claude-1", "g", "row 15\n", "altered\n")
+    before = repo.picture()
+    cut(repo)
+    paste(repo, "g")
+    offers = repo.undo("claude-1", *paths, last=True, lists_changes=True).changes
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\nn\n"))
+    chosen = undo_patch.choose(offers, {})
+    assert "(1/2) Undo this move" in capsys.readouterr().err
+    assert [offer.path for offer in chosen] == ["f", "g"]
+    repo.undo("claude-1", *paths, last=True, changes=[chosen[1].id])
+    assert repo.picture() == before
