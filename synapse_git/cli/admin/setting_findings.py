@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 
 from synapse_git.base import hub_process, texts
@@ -11,6 +11,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.common import worktree_setup
 from synapse_git.cli.common.context import Context
+from synapse_git.history.storage import selection
 from synapse_git.repo import config_places, git_config, guard_settings, settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_config import Config
@@ -23,6 +24,8 @@ def find(context: Context) -> Iterator[Finding]:
     try:
         config = git_config.read(root, context.env)
         yield from _mistakes(config, root)
+        for setting in (settings.HISTORY_REBUILDABLE, settings.SHARE):
+            yield from _narrowed_patterns(setting.key, config.all_values(setting))
         if here:
             yield from _tracked_file(here.outer)
             yield from _other_files_in_hub(context, here.outer, config)
@@ -45,6 +48,15 @@ def _mistakes(config: Config, root: str) -> Iterator[Finding]:
             yield Finding(None, what, fix)
 
 
+def _narrowed_patterns(key: str, values: Sequence[str]) -> Iterator[Finding]:
+    patterns = dict.fromkeys(" ".join(values).replace(",", " ").split())
+    for pattern in patterns:
+        wider = selection.across_directories(pattern)
+        if not set(wider).issubset(patterns):
+            what = f"{texts.said(pattern)} in {key} matched more in 0.7.0, where * crossed a slash"
+            yield Finding(None, what, f"to match as much again, write: {texts.said(' '.join(wider))}")
+
+
 def _tracked_file(here: Checkout) -> Iterator[Finding]:
     tracked = guard_settings.read_file(here.root)
     for text in tracked.errors:
@@ -53,6 +65,7 @@ def _tracked_file(here: Checkout) -> Iterator[Finding]:
         yield Finding(False, tracked.unknown_keys)
     for text in tracked.remarks:
         yield Finding(None, text)
+    yield from _narrowed_patterns(f"guard.share of {guard_settings.FILE}", [tracked.values.get(settings.SHARE, "")])
     for setting in guard_settings.Policy(here.settings, tracked).looser:
         what = f"{settings.POLICIES[setting]} in {guard_settings.FILE} would weaken the checks, so it is ignored"
         command = f"git config {setting.key} {tracked.values[setting]}"

@@ -8,6 +8,7 @@ import re
 import stat
 from collections.abc import Callable, Collection, Iterable
 from functools import cache
+from itertools import product
 from typing import NamedTuple
 
 from synapse_git.base import files, ignore_patterns, repo_paths
@@ -54,6 +55,7 @@ _TEMPORARY = re.compile(
 # Temporary directories of ours. They land in the checkout where no other place is writable.
 _OUR_TEMPORARY = re.compile(r"(^|/)synapse-(doctor|git-merge)-\w{8}(/|$)")
 _PLAIN_NAME = re.compile(r"[^/\\\[]+")
+_INNER_STAR = re.compile(r"(?<=[^/*])\*+(?=[^/*])")
 _SCRATCH_CHECKOUT = re.compile(r"/synapse-doctor-\w{8}/\w+$")
 
 
@@ -105,6 +107,34 @@ class Patterns(NamedTuple):
     def cover(self, path: str) -> bool:
         """Does one match ``path`` or a directory above it?"""
         return any(self.match(above) for above in repo_paths.upwards(path) if above)
+
+
+def across_directories(pattern: str) -> list[str]:
+    """The patterns that match what this one did in 0.7.0, where a star crossed slashes.
+
+    Empty if it still matches as much.
+    """
+    pattern = _trimmed(pattern)
+    if "/" not in pattern or pattern.startswith("!"):
+        return []
+    parts = pattern.split("/")
+    choices = []
+    for index, part in enumerate(parts):
+        follows_any_depth = index > 0 and parts[index - 1] == "**"
+        # A match of the last part covers all below it.
+        precedes_any_depth = index == len(parts) - 1 or parts[index + 1] == "**"
+        if part in ("*", "**"):
+            choices.append([part if follows_any_depth or precedes_any_depth else "**"])
+            continue
+        wider = part
+        if part.startswith("*") and not follows_any_depth:
+            wider = f"**/{wider}"
+        if part.endswith("*") and not precedes_any_depth:
+            wider = f"{wider}/**"
+        # A star within a name needs a second pattern.
+        choices.append([wider, _INNER_STAR.sub("*/**/*", wider)])
+    spellings = list(dict.fromkeys(map("/".join, product(*choices))))
+    return [] if spellings == [pattern] else spellings
 
 
 class Selection(NamedTuple):

@@ -1,0 +1,28 @@
+"""`doctor` names a pattern whose star crossed slashes in 0.7.0."""
+
+from fnmatch import fnmatchcase
+
+import pytest
+
+from synapse_git.history.storage.selection import Patterns, across_directories
+
+
+@pytest.mark.parametrize("pattern", ["web/*/gen", "*/gen", "web/*.js", "web/ui*/gen", "web/u*n", "/*.js", "*/*/gen"])
+def test_the_new_spelling_matches_what_the_pattern_did(pattern):
+    paths = ["web/gen", "web/ui/gen", "web/ui/deep/gen", "web/union", "a.js", "web/a.js", "web/ui/a.js"]
+    matched = [path for path in paths if fnmatchcase(path, pattern.lstrip("/"))]
+    assert not all(map(Patterns.of([pattern]).cover, matched))
+    wider = across_directories(pattern)
+    assert all(map(Patterns.of(wider).cover, matched))
+    assert not Patterns.of(wider).cover("web/ui/source.ts")
+    for spelling in wider:
+        assert set(across_directories(spelling)) <= set(wider)
+
+
+def test_doctor_names_only_the_patterns_that_match_less(box):
+    box.cwd = box.init()
+    box.done("git", "config", "synapse.history.rebuildable", "web/*/gen, *.out out/* web/**/tmp cache*/")
+    box.done("git", "config", "synapse.guard.share", "docs/*.md !keys/*.pem")
+    printed = box.done("sh", "-c", "synapse-git doctor 2>&1 || true")
+    assert printed.count("matched more") == 2
+    assert "web/**/gen" in printed and "docs/**/*.md" in printed
