@@ -23,6 +23,9 @@ def checked_commits(invocation: Invocation, branch: Branch, main: Branch) -> lis
     """List the commits that would land. Raises: NotLanded, CheckoutError."""
     commits = branches.unmerged(invocation.checkout, branch, main)
     _check_dropped(invocation, branch, main, commits)
+    if any(commit.is_abandoned for commit in commits):
+        with checks.applicant(invocation) as agent:
+            return permission.seen_by(agent, commits)
     return commits
 
 
@@ -52,7 +55,10 @@ def check_approved(invocation: Invocation, branch: Branch, main: Branch, commits
 def notes(commits: Sequence[UnmergedCommit], main: Branch) -> Iterator[str]:
     for source, inherited in inherited_commits.by_source(commits).items():
         number = texts.count(len(inherited), "commit")
-        yield f"it includes {number} of {texts.said(source)} that {main.shown} lacks"
+        if all(commit.is_abandoned for commit in inherited):
+            yield f"it includes {number} that {texts.said(source)} has since dropped or reworded"
+        else:
+            yield f"it includes {number} of {texts.said(source)} that {main.shown} lacks"
 
 
 def _check_dropped(invocation: Invocation, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:

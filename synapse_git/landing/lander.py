@@ -17,8 +17,8 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages import claims, combine, dependencies, partial_reverts, remarks, submodules
-from synapse_git.landing.stages.checks import check_finished
+from synapse_git.landing.stages import claims, combine, dependencies, partial_reverts, permission, remarks, submodules
+from synapse_git.landing.stages.checks import check_finished, is_restricted, require_yes
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate, Destination, Destinations
 from synapse_git.landing.stages.people import people_in, tell
@@ -132,7 +132,7 @@ class Lander:
                 changes = branches.changes(self._here, main.commit, combined)
                 destination.check_paths(main, [*changes], people)
                 if self._has_tests:
-                    self._tester.run_together(branch, main, combined, outcome)
+                    self._test(branch, main, combined, outcome)
                 candidate = Candidate(branch, main, combined, changes, people, own_steps)
                 if destination.deliver(candidate, self.steps, outcome):
                     if outcome.tested and outcome.status is Status.LANDED:
@@ -146,6 +146,12 @@ class Lander:
             if self._has_tests:
                 check_finished(self._invocation, branch, self._state, by_pr=self._destinations.by_pr)
         raise NotLanded(Reason.BUSY, f"{main.shown} moved during each of {_MAX_ROUNDS} test runs", "Land again later")
+
+    def _test(self, branch: Branch, main: Branch, combined: str, outcome: Outcome) -> None:
+        self._tester.run_together(branch, main, combined, outcome)
+        if not outcome.tested and not self._destinations.by_pr and is_restricted(self._invocation):
+            reason = f"it would land untested, since the superproject's test command fails on {main.shown} too"
+            require_yes(self._invocation, reason, [permission.AT_STAKE])
 
     def _explain_red_tests(self, failure: NotLanded, branch: Branch, main: Branch, outcome: Outcome) -> None:
         """In a worktree without its environment, the tests fail on any commit. So main is blamed only after that."""

@@ -1,12 +1,13 @@
 """Tell a branch's own unmerged commits from those that it has inherited from another branch.
 
 A commit is inherited if another branch had it when this one was created from that branch or
-rebased onto it, and still has it. Without such evidence in the reflogs, it is the branch's own.
+rebased onto it. Without such evidence in the reflogs, it is the branch's own.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import cache
 from typing import NamedTuple
 
 from synapse_git.base import texts
@@ -14,7 +15,7 @@ from synapse_git.merging import merged_branches
 from synapse_git.repo import bases, branch_starts, git, reflogs
 from synapse_git.repo.branch_refs import FETCHED, Ref
 from synapse_git.repo.branch_starts import BranchStarts
-from synapse_git.repo.mainlines import Mainline
+from synapse_git.repo.mainlines import Mainline, Mainlines
 
 _MAX_FORMER_TIPS = 1000
 _MAX_NAMED = 3
@@ -26,6 +27,8 @@ class UnmergedCommit(NamedTuple):
     ``source``: the branch that it is inherited from, None for an own commit.
     ``is_of_base``: that is the remote's side of a local base, or the local side of the remote's main.
     ``dropped_by``: the remote's base, such as ``origin/main``, if that once had it. Otherwise ''.
+    ``is_abandoned``: ``source`` has since dropped or reworded it.
+    ``is_pushed``: the base is a remote's, and ``source`` has pushed this very change and still has it.
     """
 
     id: str
@@ -35,6 +38,8 @@ class UnmergedCommit(NamedTuple):
     source: Ref | None = None
     is_of_base: bool = False
     dropped_by: str = ""
+    is_abandoned: bool = False
+    is_pushed: bool = False
 
     @property
     def identity(self) -> tuple[str, str]:
@@ -71,11 +76,19 @@ def unmerged(
     search = _Search(common_dir, starts, base, commits)
     sources = search.sources(other_side)
     dropped = search.dropped(remote, tip) if remote else set()
+    pushed: dict[Ref, set[str]] = {}
+    if base_ref.startswith(FETCHED):
+        for branch in set(sources.values()):
+            pushed[branch] = search.pushed_by(branch, tip, known.mainlines)
     for index, commit in enumerate(commits):
         if remote and commit.id in dropped:
             commits[index] = commit._replace(source=remote, dropped_by=remote.short)
         elif source := sources.get(commit.id):
-            commits[index] = commit._replace(source=source, is_of_base=source == other_side)
+            if commit.id in search.held_by(source.commit):
+                is_pushed = commit.id in pushed.get(source, ())
+                commits[index] = commit._replace(source=source, is_of_base=source == other_side, is_pushed=is_pushed)
+            elif source != remote:  # `dropped` has judged the remote's
+                commits[index] = commit._replace(source=source, is_abandoned=True)
     return commits
 
 
@@ -117,23 +130,39 @@ class _Search:
             if commit.id not in starts.made and commit.identity not in made:
                 self._open.append(commit)
         self._unmerged_by_tip: dict[str, list[UnmergedCommit]] = {base: []}
+        self.held_by = cache(self._held_by)
 
     def sources(self, other_side: Ref | None) -> dict[str, Ref]:
         """The branch of each inherited commit, by id. ``other_side`` of the base goes first."""
         found: dict[str, Ref] = {}
+        abandoned: dict[str, Ref] = {}
         if other_side:
-            found = dict.fromkeys(self._ours(self._unmerged(other_side.commit)), other_side)
+            found = dict.fromkeys(self.held_by(other_side.commit), other_side)
         for start in self._starts.starts():
             brought = self._unmerged(start.commit)
             unexplained = self._ours(brought) - found.keys()
             if not unexplained:
                 continue
             for parent in self._starts.parents(start, _oldest(brought)):
-                had = self._ours(self._unmerged(parent.had))
-                has = self._ours(self._unmerged(parent.ref.commit))
-                for commit in unexplained & had & has:
-                    found.setdefault(commit, parent.ref)
-        return found
+                for commit in unexplained & self.held_by(parent.had):
+                    if commit in self.held_by(parent.ref.commit):
+                        found.setdefault(commit, parent.ref)
+                    else:
+                        abandoned.setdefault(commit, parent.ref)
+        return abandoned | found
+
+    def pushed_by(self, source: Ref, tip: str, lines: Mainlines) -> set[str]:
+        """The ids of the commits that both ``source`` and its pushed copy have.
+
+        Patches are compared, since an amend may have taken a secret out and kept the subject.
+        """
+        name = lines.name_of(source.name)
+        pushed = set()
+        for ref in lines.refs.values():
+            is_copy = ref.name == source.upstream or lines.name_of(ref.name) == name
+            if is_copy and ref.name.startswith(FETCHED):
+                pushed |= self._ids - self._missing_from(ref.commit, tip)
+        return pushed - self._missing_from(source.commit, tip)
 
     def dropped(self, remote: Ref, tip: str) -> set[str]:
         """The ids of the commits that ``remote`` once had, and no longer has."""
@@ -147,9 +176,16 @@ class _Search:
         copies = {commit.identity for commit in self._open if commit.id in edited}
         for commit in gone:
             if commit.identity in copies:
-                sides = ("--cherry-pick", "--left-only", f"{tip}...{commit.id}")
-                edited &= {*git.output(self._common_dir, "rev-list", *sides, "--").split()}
+                edited &= self._missing_from(commit.id, tip)
         return found - edited
+
+    def _missing_from(self, other: str, tip: str) -> set[str]:
+        """The ids of the commits of ``tip`` whose patch ``other`` lacks."""
+        sides = ("--cherry-pick", "--left-only", f"{tip}...{other}")
+        return set(git.output(self._common_dir, "rev-list", *sides, "--").split())
+
+    def _held_by(self, tip: str) -> set[str]:
+        return self._ours(self._unmerged(tip))
 
     def _former_tips(self, remote: Ref) -> Iterator[str]:
         log = reflogs.of(self._common_dir, remote.name)

@@ -24,6 +24,7 @@ _NAMELESS = re.compile(r"|@|[A-Z_]*HEAD|[0-9a-f]{4,}")
 _OWN_HISTORY = ("HEAD", "@~", "@^")
 _PUSHED = "update by push"
 _MAX_SEARCHED_BRANCHES = 20
+_MAX_READ_REFLOGS = 200
 
 
 class Start(NamedTuple):
@@ -172,13 +173,18 @@ class BranchStarts:
     def _search(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
         filters = [f"--contains={commit}" for commit in oldest]
         listing = ("for-each-ref", "--format=%(refname)", *filters, LOCAL, FETCHED)
-        holders = git.output(self._common_dir, *listing).split("\n")
-        holders = [name for name in holders if name in self._lines.refs and name != self._ref]
-        logs = reflogs.read(self._common_dir, holders)
+        holders = set(git.output(self._common_dir, *listing).split("\n"))
+        holders.intersection_update(self._lines.refs)
+        # Only its reflog shows that a branch has dropped them since.
+        newest = sorted(self._lines.refs, key=lambda name: -self._lines.refs[name].committed_at)
+        others = sorted({*holders, *newest[:_MAX_READ_REFLOGS]} - {self._ref})
+        logs = reflogs.read(self._common_dir, others)
+        sought = {start.commit, *oldest}
         candidates = []
-        for name in holders:
+        for name in others:
             ref = self._lines.refs[name]
-            if not ref.leads_to and (had := self._tip_at(ref, logs[name], start)):
+            once_held = name in holders or any(move.commit in sought for move in logs[name])
+            if once_held and not ref.leads_to and (had := self._tip_at(ref, logs[name], start)):
                 candidates.append(Parent(ref, had))
 
         def rank(parent: Parent) -> tuple[bool, bool]:
@@ -194,11 +200,16 @@ class BranchStarts:
 
     def _tip_at(self, ref: Ref, log: Sequence[RefMove], start: Start) -> str:
         """Where ``ref`` was at the time of ``start``; '' if it is not known to have existed."""
+        tips = []
         for move in log:
             # A reflog has whole seconds. A backup or a push in that second may have come after.
             may_be_later = move.message.startswith((reflogs.CREATED, reflogs.SPLIT, _PUSHED))
             if move.at < start.at or (move.at == start.at and not may_be_later):
-                return move.commit
+                tips.append(move.commit)
+            if move.at < start.at:
+                break
+        if tips:  # several, if it moved in that second
+            return start.commit if start.commit in tips else tips[0]
         if not ref.name.startswith(FETCHED):
             return ""
         return before_reflog(self._common_dir, ref.name, log)

@@ -84,6 +84,49 @@ def test_inherited_commits_need_one_yes(project, remote, line):
         assert agent.run(line).status == 0
 
 
+def test_pushed_commits_of_another_branch_need_no_yes_for_a_pull_request(project, remote):
+    project.branch("feature")
+    project.sh("git push -q origin feature; git worktree add -q ../typo -b typo feature")
+    project.tests("true")
+    with session(project, project.root.with_name("typo")) as agent:
+        agent.run("echo fixed >typo.txt && git add typo.txt && git commit -qm typo")
+        assert "commits of feature" in agent.dry_run("synapse-git land").question
+        assert agent.run("synapse-git land --pr").status == 0
+
+
+def test_a_commit_that_its_branch_has_dropped_needs_a_yes_unless_the_session_made_it(project):
+    project.tests("true")
+    root = project.branch("feature")
+    project.commit("echo m >m.txt")
+    with session(project, root) as agent:
+        agent.run("echo fixed >typo.txt && git add typo.txt && git commit -qm typo")
+        agent.run("git switch -qc typo && git branch -f feature main")
+        question = agent.dry_run("synapse-git land").question
+        assert '"feature"' in question and '"typo"' not in question
+        agent.run("git rebase -q --onto main HEAD~")
+        assert "inherited" not in agent.run("synapse-git land").text
+    assert project.at("main") == project.at("typo")
+
+
+def test_a_submodule_runs_the_test_command_of_its_superproject_where_that_works(project):
+    project.sh("git clone -q . ../lib; git -c protocol.file.allow=always submodule add -q ../lib lib")
+    project.sh("git commit -qm lib; git config synapse.land.by pr")
+    lib, fix = project.root / "lib", project.root / ".git/modules/lib/w/fix"
+    project.sh(f"synapse-git install; git worktree add -q {fix}", lib)
+    project.sh("echo >broken; git add broken; git commit -qm broken", fix)
+    project.tests("test ! -e broken")
+    assert project.outcome("fix", cwd=lib)["reason"] == "tests"
+    project.tests("test -d lib")
+    outcome = project.outcome("fix", cwd=lib)
+    assert (outcome["status"], outcome["tested"]) == ("landed", False)
+    assert "untested" in str(outcome["notes"])
+    with session(project, fix) as agent:
+        agent.run("git rm -q broken && git commit -qm mended")
+        refused = agent.run(f"synapse-git -C {lib} land fix", check=False)
+        assert "would land untested" in refused.result.text
+        assert (lib / "broken").exists()
+
+
 def test_commits_of_the_local_main_need_a_yes_only_on_their_way_into_a_release(project, remote):
     project.sh("git push -q origin main:1.x")
     project.commit("echo m >m.txt")

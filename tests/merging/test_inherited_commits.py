@@ -13,13 +13,13 @@ git switch -qc feature; save half
 _CLONE = "git push -q origin --all; git clone -q ../o.git ../clone; cd ../clone"
 
 
-def unmerged(box, script):
+def unmerged(box, script, base="refs/heads/main"):
     """Those of the branch on which ``script`` ends, by subject."""
     where = "git rev-parse --path-format=absolute --git-common-dir HEAD main"
     ref = "git symbolic-ref -q HEAD || echo worktrees/w/HEAD"
     printed = box.done("sh", "-ec", f"{_SETUP}{script}; save mine; {where}; {ref}", cwd=box.init("shop"))
     common_dir, tip, main, ref = printed.splitlines()[-4:]
-    commits = inherited_commits.unmerged(common_dir, ref, tip, "refs/heads/main", main)
+    commits = inherited_commits.unmerged(common_dir, ref, tip, base, main)
     return {commit.subject: commit for commit in commits}
 
 
@@ -42,14 +42,18 @@ def unmerged(box, script):
         ("git branch backup; git push -q origin feature feature:copy", None),
         ("git branch backup; git reset -q --hard main; git reset -q --hard backup", None),
         ("git branch sibling; git switch -qc fix; git branch -qD feature", None),
-        ("git switch -qc fix; git branch -f feature main", None),
+        ("git switch -qc fix; git branch -f feature main", "feature"),
+        ("git branch fix; git commit -q --amend -m whole; git switch -q fix", "feature"),
+        ("git branch fix; git rebase -q --onto main HEAD feature; git switch -q fix", "feature"),
+        ("git worktree add -q --detach ../w; git commit -q --amend -m whole; cd ../w", "feature"),
+        ("git switch -q main; git merge -q feature; git switch -qc fix; git branch -f main main~", "main"),
         ("git switch -qc fix main; git merge -q feature", None),
         ("git switch -qc fix main; save early; git cherry-pick feature", None),
         ("git switch -qc fix; git reflog expire --expire=all --all", None),
         (f"git branch upper; {_CLONE}; git switch -q feature", None),
     ],
 )
-def test_a_commit_is_inherited_only_from_a_start_that_still_has_it(box, script, source):
+def test_a_commit_is_inherited_only_from_a_start_that_had_it(box, script, source):
     commits = unmerged(box, script)
     half = commits.pop("half")
     assert (half.source and half.source.short) == source
@@ -68,3 +72,20 @@ def test_a_commit_is_inherited_only_from_a_start_that_still_has_it(box, script, 
 )
 def test_a_commit_counts_as_dropped_unless_it_was_made_on_the_branch(box, script, dropped_by):
     assert unmerged(box, f"{script}; git push -qf origin main")["half"].dropped_by == dropped_by
+
+
+@pytest.mark.parametrize(
+    ("script", "is_pushed"),
+    [
+        ("true", False),
+        ("git push -q origin fix", False),
+        ("git push -q origin feature", True),
+        ("git push -qu origin feature:other-name", True),
+        ("move_main; git rebase -q main; git push -q origin main feature", True),
+        ("git push -q origin feature; git reset -q --hard main", False),
+        ("echo public >half.txt; git commit -qa --amend --no-edit; git push -q origin feature", False),
+    ],
+)
+def test_a_commit_counts_as_pushed_only_while_its_branch_has_that_change_on_both_sides(box, script, is_pushed):
+    half = unmerged(box, f"git branch fix; {script}; git switch -q fix", "refs/remotes/origin/main")["half"]
+    assert (half.source.short, half.is_pushed) == ("feature", is_pushed)

@@ -39,6 +39,11 @@ class Reporter(Protocol):
         """``conflicts`` with their paths spelled as the user knows them."""
 
 
+def test_command_of(here: Checkout) -> str:
+    """Empty if none is set. A submodule without that setting has its superproject's."""
+    return settings.LAND_TEST.get(here.outer.settings | here.settings)
+
+
 @dataclass(frozen=True)
 class Invocation:
     """``agent_option``: the name that the user chose to act under, or ''. Git's hooks and the tests get it too.
@@ -59,7 +64,11 @@ class Invocation:
     @property
     def test_command(self) -> str:
         """Empty if none is set."""
-        return settings.LAND_TEST.get(self.checkout.settings)
+        return test_command_of(self.checkout)
+
+    @property
+    def has_own_test_command(self) -> bool:
+        return bool(settings.LAND_TEST.get(self.checkout.settings))
 
     def test_timeout_s(self) -> float:
         """How long one test run may take; infinite by default. Raises: UsageError, for an invalid setting."""

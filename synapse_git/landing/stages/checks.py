@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
-from contextlib import closing, nullcontext
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, nullcontext
 
 from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import repo_paths, texts
@@ -32,10 +32,12 @@ def check_approved(
     if not is_restricted(invocation):
         return
     here = invocation.checkout
-    reason = permission.against_request(here, request) or _against_branches(invocation, request, chosen)
-    if reason:
-        inherited = permission.against_inherited(here, chosen, lambda branch: destinations.plan(branch).main())
-        require_yes(invocation, permission.joined([reason, inherited]), [permission.AT_STAKE])
+    with applicant(invocation) as agent:
+        reason = permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
+        if not reason:
+            return
+        inherited = permission.against_inherited(here, chosen, lambda branch: destinations.plan(branch).main(), agent)
+    require_yes(invocation, permission.joined([reason, inherited]), [permission.AT_STAKE])
 
 
 def require_yes(invocation: Invocation, reason: str, subjects: Sequence[str], other_way: str = "") -> None:
@@ -52,7 +54,9 @@ def require_yes(invocation: Invocation, reason: str, subjects: Sequence[str], ot
     raise Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})
 
 
-def _against_branches(invocation: Invocation, request: permission.Request, chosen: Sequence[Branch]) -> str:
+@contextmanager
+def applicant(invocation: Invocation) -> Iterator[permission.Applicant]:
+    """The caller, with the edit history open."""
     from synapse_git.history import opening  # slow to load, and only agents need it
 
     caller, here = invocation.caller, invocation.checkout
@@ -62,8 +66,7 @@ def _against_branches(invocation: Invocation, request: permission.Request, chose
 
     store = opening.open_store(caller.env, here)
     with closing(store) if store else nullcontext():
-        agent = permission.Applicant(caller.agent, works_in, caller.hub, store)
-        return permission.against_branches(here, request, chosen, agent)
+        yield permission.Applicant(caller.agent, works_in, caller.hub, store)
 
 
 def check_finished(invocation: Invocation, branch: Branch, known: state.State, *, by_pr: bool) -> None:

@@ -14,7 +14,7 @@ from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import makers
 from synapse_git.history.storage.store import Store
-from synapse_git.landing.model import branches
+from synapse_git.landing.model import branches, invocation
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded
 from synapse_git.merging import inherited_commits
@@ -65,7 +65,7 @@ def against_request(here: Checkout, request: Request) -> str:
         return "--into chooses the branch that moves"
     if guard_settings.read(here).policy.land_agents == "ask":
         return "synapse.land.agents is set to ask"
-    if not settings.LAND_TEST.get(here.settings):
+    if not invocation.test_command_of(here):
         return f"no test command is set in {settings.LAND_TEST.key}"
     return ""
 
@@ -86,11 +86,32 @@ def against_branches(here: Checkout, request: Request, chosen: Sequence[Branch],
     return ""
 
 
+def seen_by(agent: Applicant, commits: Sequence[UnmergedCommit]) -> list[UnmergedCommit]:
+    """Count a commit as the branch's own if this session made it, and its first branch has dropped it."""
+    seen = []
+    for commit in commits:
+        if commit.is_abandoned and _has_made(agent, commit.id):
+            seen.append(commit._replace(source=None, is_abandoned=False))
+        else:
+            seen.append(commit)
+    return seen
+
+
+def _has_made(agent: Applicant, commit: str) -> bool:
+    maker = makers.of(agent.history, "commit", commit) if agent.history else None
+    if maker is None or not maker.agent:
+        return False
+    for session in agent_names.sessions(agent.env):
+        if agent_names.related(session.name, agent.name):
+            return maker.session == (session.first_id or session.id)  # names are reused
+    return maker.agent == agent.name
+
+
 def needing_a_yes(commits: Sequence[UnmergedCommit]) -> list[UnmergedCommit]:
     """The inherited commits that an agent may not land unasked."""
     if any(commit.dropped_by for commit in commits):  # no yes would make that branch land
         return []
-    return [commit for commit in commits if commit.source and not commit.is_of_base]
+    return [commit for commit in commits if commit.source and not commit.is_of_base and not commit.is_pushed]
 
 
 def against_commits(branch: Branch, commits: Sequence[UnmergedCommit]) -> str:
@@ -106,14 +127,17 @@ def inherits_from(source: str) -> str:
     return f"would bring along commits of {texts.said(source)}:"
 
 
-def against_inherited(here: Checkout, chosen: Sequence[Branch], base_of: Callable[[Branch], Branch]) -> str:
+def against_inherited(
+    here: Checkout, chosen: Sequence[Branch], base_of: Callable[[Branch], Branch], agent: Applicant
+) -> str:
     """Foresee `against_commits`, so that one question covers all. ``chosen``: empty for all worktrees."""
     if not chosen:
         chosen = [branch for branch in branches.read(here).values() if _is_linked_worktree(branch.root)]
     reasons = []
     for branch in chosen:
         with suppress(NotLanded, CheckoutError):  # `land` checks again once it knows the base
-            reasons.append(against_commits(branch, branches.unmerged(here, branch, base_of(branch))))
+            commits = branches.unmerged(here, branch, base_of(branch))
+            reasons.append(against_commits(branch, seen_by(agent, commits)))
     return joined(reasons)
 
 

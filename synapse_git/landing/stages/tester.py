@@ -87,7 +87,10 @@ class Tester:
         self._note_leftovers(_ORPHANED_TESTS_S)
 
     def run_together(self, branch: Branch, main: Branch, combined: str, outcome: Outcome) -> None:
-        """Test the commit ``combined``, which the branch's worktree has checked out. Raises: NotLanded."""
+        """Test the commit ``combined``, which the branch's worktree has checked out. Raises: NotLanded.
+
+        ``outcome.tested`` ends up false if the superproject's command does not work in this submodule.
+        """
         own_sources.check(self._invocation, branch.root)
         earlier = self._state.leftovers.get(branch.root, {})
         result = self._run_in_worktree(branch, f"{branch.shown} with {main.shown}")
@@ -97,6 +100,13 @@ class Tester:
             detail = f"the tests did not finish within {texts.said(self._here.settings[key])} ({key}), and were ended"
             fix = f"Find the test that hangs, then land again. To allow more time: git config {key} TIME"
             raise NotLanded(Reason.TESTS, detail, fix, output=result.output)
+        if result.status and not self._invocation.has_own_test_command:
+            setting = f"git -C {texts.shell(self._here.root)} config {settings.LAND_TEST.key} COMMAND"
+            outcome.notes.append(f"the test command is the superproject's. To set one for this submodule: {setting}")
+            if self._fails_alike_on_main(branch, main, result):
+                outcome.notes.append(f"it is untested, because that command fails on {main.shown} too")
+                outcome.tested = False
+                return
         if result.status:
             outcome.notes += remarks.changed_by_tests(outcome.root, self._state.leftovers.get(outcome.root, {}))
             if not outcome.root:
@@ -126,6 +136,12 @@ class Tester:
             notes.append(f"the tests also fail on {main.shown} alone, in a copy that lacks {_listed(run.left_out)}")
             return False
         return True
+
+    def _fails_alike_on_main(self, branch: Branch, main: Branch, result: _Result) -> bool:
+        if not self.is_red_alone(branch, main, notes=[]):
+            return False
+        # Another status suggests that main's copy only lacks a script of the superproject.
+        return self._runs_of_main[main.commit].result.status == result.status
 
     def remember_green(self, commit: str) -> None:
         """Main passes at ``commit``, so it need not be tested alone there."""

@@ -28,11 +28,12 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
     request = permission.Request(effect.everything, effect.into, by_pr)
     chosen = _chosen(here, directory, effect, request)
-    reasons = [permission.against_request(here, request) or _against_branches(scene, here, chosen, request)]
+    agent = _applicant(scene, here)
+    reasons = [permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)]
     is_base_known = bool(effect.base) or not effect.into
     if (chosen or effect.everything) and is_base_known:
         base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
-        reasons.append(permission.against_inherited(here, chosen, base_of))
+        reasons.append(permission.against_inherited(here, chosen, base_of, agent))
     if reason := permission.joined(reasons):
         yield Landing(reason)
 
@@ -72,15 +73,14 @@ def _remote_base(here: Checkout, into: str, branch: Branch) -> Branch:
     return Branch(base.short, view.fetch(base), "", "", base.ref)
 
 
-def _against_branches(scene: Scene, here: Checkout, chosen: Sequence[Branch], request: permission.Request) -> str:
+def _applicant(scene: Scene, here: Checkout) -> permission.Applicant:
     def works_in(root: str) -> bool:
         if scene.sessions.may_work(scene.agent, root):
             return True
         there = scene.checkout(root)
         return there is not None and scene.presence.has_worked_in(scene.agent, there)
 
-    agent = permission.Applicant(scene.agent, works_in, scene.sessions.env, scene.work.histories.of(here).store)
-    return permission.against_branches(here, request, chosen, agent)
+    return permission.Applicant(scene.agent, works_in, scene.sessions.env, scene.work.histories.of(here).store)
 
 
 def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Landing]:
