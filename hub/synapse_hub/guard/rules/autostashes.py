@@ -20,7 +20,7 @@ _NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
 
 def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]) -> Return:
     """``revision`` is merged in, as it was last fetched, while ``paths`` are in the stash. Raises: CheckoutError."""
-    if is_partly_staged(here, paths):
+    if is_partly_staged(here, paths) or unstages_persons_changes(scene, here, paths):
         return "unstaged"
     if _has_head_moved(scene, here):
         return "unknown"
@@ -41,6 +41,12 @@ def is_partly_staged(here: Checkout, paths: Collection[str]) -> bool:
     """Has one of these files both staged and unstaged changes? Raises: CheckoutError."""
     staged = differing(here, "--cached").intersection(paths)
     return bool(staged) and not staged.isdisjoint(differing(here))
+
+
+def unstages_persons_changes(scene: Scene, here: Checkout, paths: Collection[str]) -> bool:
+    """Would a plain pop of these files do that? It stages only new files again. Raises: CheckoutError."""
+    staged = differing(here, "--cached", "--diff-filter=MDT").intersection(paths)
+    return not staged.isdisjoint(scene.files_of(here, "person", "either"))
 
 
 def differing(here: Checkout, *arguments: str) -> set[str]:

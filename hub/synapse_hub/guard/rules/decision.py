@@ -214,6 +214,8 @@ def _loss(command: str, loss: Loss) -> Verdict:
     verdict = _by_owners(hurt.values(), stakes.of_loss(command, loss, hurt), *ways)
     match verdict, loss.effect:
         case Ask(), Discards(source="stash", reapplied_after="", files=files) if files != "all":
+            if loss.comes_back == "unstaged":
+                return replace(verdict, text=_lines(verdict.text, "A pop with --index keeps what is staged."))
             return replace(verdict, is_reversible=True)
     return verdict
 
@@ -225,7 +227,7 @@ def _hurt(loss: Loss, file: File) -> Owner | None:
             return None
         case Removes(moved_to=target) if target and repo_paths.covers(loss.place.root, target):
             return _first(file.owners, "agent")
-        case _ if file.survives or loss.comes_back == "clean":
+        case _ if loss.comes_back == "clean" or (file.survives and loss.comes_back != "unstaged"):
             return _first(file.owners, "agent")
         case Discards(source="stash"):
             return _first(file.owners, "agent", "person", "either")

@@ -245,7 +245,7 @@ class DroppedCommits:
 class Operation:
     """The call would disturb ``owner``'s ``kind`` in progress. ``untouched``: it waits at its first conflict."""
 
-    kind: Literal["rebase", "bisection"]
+    kind: str
     owner: Owner
     untouched: bool = False
     place: Place = field(default=Place(""))

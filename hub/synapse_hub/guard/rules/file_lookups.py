@@ -128,6 +128,8 @@ def discarded(scene: Scene, here: Checkout, directory: str, effect: Discards) ->
                 yield from discarded(scene, there, there.root, inner)
     if effect.submodules == "only":
         return
+    if effect.source == "stash":
+        yield from git_dir_lookups.open_merge(scene, here)
     states = doomed(scene, here, directory, effect)
     scene.touch(here, [path for path, state in states.items() if not (state and state.ignored)])
     files = _really_reset(here, at_stake(scene, here, states), effect)

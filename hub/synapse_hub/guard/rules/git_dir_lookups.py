@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Literal
 
 import psutil
 
@@ -16,8 +15,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules.facts import Damage, Fact, Operation, PrunedWorktree
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import PrunesWorktrees
-from synapse_hub.guard.work.git_operation import rebase_key
+from synapse_hub.guard.shell.effects import GivesUp, PrunesWorktrees
+from synapse_hub.guard.work.git_operation import open_merges, rebase_key
 from synapse_hub.guard.work.named_paths import resolved
 from synapse_hub.watch.other_processes import START_PRECISION_S
 
@@ -78,9 +77,27 @@ def operation(scene: Scene, here: Checkout, *, gives_up: bool = False) -> Iterat
     """The rebase or bisection that is in progress in ``here``, if there is one."""
     if key := rebase_key(here.git_dir):
         onto = b"".join(_content(f"{here.git_dir}/{name}/onto") for name in _OPERATION_STATE[:2]).decode().strip()
-        kind: Literal["rebase", "bisection"] = "rebase" if onto else "bisection"
+        kind = "rebase" if onto else "bisection"
         untouched = gives_up and onto == refs.head(here.git_dir) and bool(changed_paths.conflicted(here.root))
         yield Operation(kind, scene.maker(here, "rebase", key), untouched)
+
+
+def open_merge(scene: Scene, here: Checkout) -> Iterator[Operation]:
+    """The merge, pick or revert that waits for its commit. A stash or a checkout silently ends it."""
+    for key, name in open_merges(here.git_dir).items():
+        if not _ends_earlier(scene, here, name):
+            yield Operation(name, scene.maker(here, "rebase", key))
+
+
+def _ends_earlier(scene: Scene, here: Checkout, name: str) -> bool:
+    """Does the command line abort, commit or continue the operation ``name`` before this step?"""
+    if any(isinstance(effect, GivesUp) for _, effect in scene.earlier_effects(here)):
+        return True
+    for step in scene.earlier:
+        concludes = step.name in ("git commit", f"git {name}")
+        if concludes and step.directory == scene.current.directory and scene.has_succeeded(step):
+            return True
+    return False
 
 
 def pruned(here: Checkout, effect: PrunesWorktrees) -> Iterator[PrunedWorktree]:

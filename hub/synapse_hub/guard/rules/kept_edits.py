@@ -64,14 +64,14 @@ def _are_carried(scene: Scene, here: Checkout, switch: MovesHead, edited: Collec
 
 def after_pop(scene: Scene, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
     """How ``paths`` come back from the current step's stash; '' if that is no reason to let it run."""
-    between = _steps_until_pop(scene, here)
-    if between is None or stash.files == "all":
+    between, pop = _steps_until_pop(scene, here)
+    if _loses_staging(scene, here, stash, pop, paths):
+        return "unstaged"
+    if pop is None or stash.files == "all":
         return ""
     typed = typed_files(scene, here)
     if typed is None or typed:
         return ""
-    if autostashes.is_partly_staged(here, paths):
-        return "unstaged"
     if any(_writes_into(here, step, paths) for step in between):
         return "unknown"
     route = HeadRoute(here)
@@ -84,20 +84,30 @@ def after_pop(scene: Scene, here: Checkout, stash: Discards, paths: Collection[s
     return autostashes.at_position(here, route.position, paths)
 
 
-def _steps_until_pop(scene: Scene, here: Checkout) -> list[Step] | None:
-    """The steps between the current one and its pop; None unless that is the next use of the stash."""
+def _loses_staging(
+    scene: Scene, here: Checkout, stash: Discards, pop: TakesStash | None, paths: Collection[str]
+) -> bool:
+    if "--keep-index" in stash.options:  # the pop may conflict with the part that has stayed
+        return autostashes.is_partly_staged(here, paths)
+    if pop and pop.restores_index:
+        return False
+    return autostashes.is_partly_staged(here, paths) or autostashes.unstages_persons_changes(scene, here, paths)
+
+
+def _steps_until_pop(scene: Scene, here: Checkout) -> tuple[list[Step], TakesStash | None]:
+    """The steps before the next use of the stash, and that use if it pops the current step's entry."""
     between: list[Step] = []
     for step in scene.later_steps():
         if step.is_git and step.effects and not step.directory:
-            return None
+            break
         if not step.name.startswith("git stash") or not step.effects:
             between.append(step)
             continue
-        pops_newest = any(step.effects[-1] == TakesStash(entry, "pop") for entry in _NEWEST_ENTRY)
-        if pops_newest and _runs_in(scene, here, step):
-            return between
-        return None
-    return None
+        match step.effects[-1]:
+            case TakesStash(entry, "pop") as pop if entry in _NEWEST_ENTRY and _runs_in(scene, here, step):
+                return between, pop
+        break
+    return between, None
 
 
 def _runs_in(scene: Scene, here: Checkout, step: Step) -> bool:

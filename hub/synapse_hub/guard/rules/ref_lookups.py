@@ -74,6 +74,8 @@ class _Head(NamedTuple):
 
 
 def head_moved(scene: Scene, here: Checkout, effect: MovesHead) -> Iterator[Fact]:
+    if effect.how in ("switch", "new branch", "rebase", "bisect"):  # even a checkout of the current branch
+        yield from git_dir_lookups.open_merge(scene, here)
     stays = effect.target in ("HEAD", "@", refs.branch(here.git_dir) or "HEAD")
     if stays if effect.how == "switch" else effect.how == "rename" and not stays:
         return

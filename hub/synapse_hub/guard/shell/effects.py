@@ -113,6 +113,7 @@ class Commits:
 class TakesStash:
     entry: str
     verb: Literal["apply", "pop", "drop", "clear"]
+    restores_index: bool = field(default=False, compare=False)
 
 
 # ---- HEAD and branches ----

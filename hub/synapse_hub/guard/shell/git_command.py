@@ -254,10 +254,10 @@ def _stash(words: GitWords) -> Effects:
     entry = f"stash@{{{entry}}}" if entry.isdecimal() else entry
     match verb:
         case "apply" | "pop" | "drop" | "clear":
-            yield TakesStash(entry, verb)
+            yield TakesStash(entry, verb, restores_index=words.has("index"))
         case "branch":
             yield MovesHead("switch")
-            yield TakesStash(entry, "pop")
+            yield TakesStash(entry, "pop", restores_index=True)
 
 
 def _stash_options(words: GitWords) -> tuple[str, ...]:

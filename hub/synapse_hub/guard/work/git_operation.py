@@ -27,6 +27,7 @@ _WAITING = (
 )
 # Of the moves that Git makes in the checkout before it asks for the reference, those that leave files where they are.
 _STAYING = {"--soft": "", "--mixed": "git reset -q", "": "git reset -q"}
+_MERGES = {"MERGE_HEAD": "merge", "CHERRY_PICK_HEAD": "cherry-pick", "REVERT_HEAD": "revert"}
 _RESETS = ("--soft", "--mixed", "--hard", "--merge", "--keep")
 
 
@@ -70,7 +71,25 @@ def in_steps(git_dir: str) -> bool:
 def rebase_key(git_dir: str) -> str:
     """What tells the rebase or bisection that is in progress from any other; '' if there is none."""
     began = max(written_at(f"{git_dir}/{name}") for name in ("rebase-merge/onto", "rebase-apply/onto", "BISECT_START"))
-    return f"{os.path.basename(git_dir).encode(errors='replace').decode()} {began}" if began else ""
+    return _key(git_dir, began) if began else ""
+
+
+def open_merges(git_dir: str) -> dict[str, str]:
+    """The merge, pick or revert that waits for its commit: its name, by a key like `rebase_key`."""
+    found = {}
+    for ref, name in _MERGES.items():
+        if began := refs.pseudo_ref_written_at(git_dir, ref):
+            found[_key(git_dir, began)] = name
+    return found
+
+
+def operation_keys(git_dir: str) -> set[str]:
+    """The keys of all operations in progress."""
+    return {rebase_key(git_dir), *open_merges(git_dir)} - {""}
+
+
+def _key(git_dir: str, began: float) -> str:
+    return f"{os.path.basename(git_dir).encode(errors='replace').decode()} {began}"
 
 
 def index_lags(git_dir: str) -> bool:

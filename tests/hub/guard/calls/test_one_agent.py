@@ -32,7 +32,8 @@ def agent(box):
     [
         ("echo mine >>src/a.py", "git rebase --autostash origin/main", ""),
         ("put 15 mine", "git pull --rebase --autostash origin main", ""),
-        ("put 15 mine; git add text", "git merge --autostash origin/main", ""),
+        ("put 15 mine; git add text", "git merge --autostash origin/main", "what is staged"),
+        ("put 15 mine", "git merge --autostash origin/main", ""),
         ("put 3 mine", "git rebase --autostash origin/main", "They would conflict"),
         ("put 15 mine; git add text; put 20 more", "git rebase --autostash origin/main", "what is staged"),
         ("put 15 mine", "git rebase -i --autostash origin/main", "They may conflict"),

@@ -95,6 +95,38 @@ def test_a_stash_asks_if_the_edits_may_not_come_back(agent):
     expect(agent, "ask", STASH_AND_POP)
 
 
+def test_a_stash_asks_only_if_its_pop_would_unstage_your_changes(box, agent):
+    for edit in ("put 15 mine; git add text", "git mv text moved", "put 15 mine; git add text; put 20 more"):
+        prompt_after(agent, f"git reset -q --hard; {edit}")
+        staged = sh(box, "git diff --cached")
+        assert "what is staged" in agent.dry_run(STASH_AND_POP).question
+        agent.run(f"{STASH_AND_POP} --index")
+        assert sh(box, "git diff --cached") == staged
+    prompt_after(agent, "git reset -q --hard; put 15 mine; git add text; echo later >>src/b.py")
+    agent.run("git stash --keep-index && git stash pop")
+    assert sh(box, "git diff --cached --name-only").split() == ["text"]
+    prompt_after(agent, "git reset -q; echo idea >notes; git add notes")
+    agent.run("echo its own >>src/a.py && git add src/a.py")
+    agent.run(STASH_AND_POP)
+    assert sh(box, "git diff --cached --name-only").split() == ["notes"]
+
+
+def test_a_stash_or_switch_asks_during_your_merge_but_not_during_the_agents(box, agent):
+    commands = (f"{STASH_AND_POP} --index", "git checkout -b next", "git checkout feat", "git rebase --autostash main")
+    for name, start in {
+        "merge": "git merge --no-commit origin/main",
+        "cherry-pick": "git cherry-pick HEAD || true",
+        "revert": "git revert --no-commit HEAD",
+    }.items():
+        prompt_after(agent, start)
+        for command in commands:
+            assert f"the {name} that the user is in the middle of" in agent.dry_run(command).question
+        expect(agent, "allow", "git commit --no-edit && git switch main", f"git {name} --continue && git switch main")
+        prompt_after(agent, f"git {name} --abort")
+    agent.run("git merge --no-commit origin/main")
+    expect(agent, "allow", *commands)
+
+
 def test_the_agent_hears_at_once_that_the_edits_have_not_come_back(box, agent):
     prompt_after(agent, "put 3 mine; echo 'git merge -q --no-edit origin/main' >../merge.sh")
     told = agent.run("git stash && false && git stash pop", check=False).told

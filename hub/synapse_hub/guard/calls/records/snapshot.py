@@ -10,17 +10,17 @@ from typing import NamedTuple
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.work.authorship import Authorship
-from synapse_hub.guard.work.git_operation import rebase_key
+from synapse_hub.guard.work.git_operation import operation_keys
 from synapse_hub.watch import other_processes
 
 
 class Snapshot(NamedTuple):
-    """``rebases``: the `rebase_key` of each git dir. ``processes``: None unless the command may leave a job running."""
+    """``operations``: their keys, by git dir. ``processes``: None unless the command may leave a job running."""
 
     home: Checkout
     git_dirs: frozenset[str]
     stash: frozenset[str]
-    rebases: dict[str, str]
+    operations: dict[str, set[str]]
     processes: frozenset[int] | None
 
     @classmethod
@@ -31,7 +31,7 @@ class Snapshot(NamedTuple):
             home,
             frozenset(checkout.every(home.common_dir)),
             frozenset(refs.stash(home.common_dir)),
-            {here.git_dir: rebase_key(here.git_dir) for here in places if here.common_dir == home.common_dir},
+            {here.git_dir: operation_keys(here.git_dir) for here in places if here.common_dir == home.common_dir},
             other_processes.snapshot() if background else None,
         )
 
@@ -50,9 +50,9 @@ class Snapshot(NamedTuple):
         return roots
 
     def credit(self, agent: str, authorship: Authorship) -> None:
-        """Record that ``agent`` has made the new stash entries, and begun the new rebases. Raises: CheckoutError."""
+        """Record that ``agent`` has made the new stash entries, rebases and merges. Raises: CheckoutError."""
         if not os.path.isdir(self.home.common_dir):
             return
         authorship.record(self.home, "stash", set(refs.stash(self.home.common_dir)) - self.stash, agent)
-        for git_dir, key in self.rebases.items():
-            authorship.record(self.home, "rebase", {rebase_key(git_dir)} - {key, ""}, agent)
+        for git_dir, keys in self.operations.items():
+            authorship.record(self.home, "rebase", operation_keys(git_dir) - keys, agent)
