@@ -263,12 +263,13 @@ def after_undo(lines: Sequence[Line], undone: Writers, texts: Sequence[bytes]) -
 
 def written(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], places: Sequence[Place]) -> list[Line]:
     """The owners after an exact write. It is located by a diff, unless ``places`` fit."""
-    hunks = _hunks_at(places, line_owners.current(lines), texts)
+    hunks = hunks_at(places, line_owners.current(lines), texts)
     result = line_owners.write(lines, writer, texts, exact=True, hunks=hunks)
     return line_owners.settle(result.lines, frozenset({writer}))
 
 
-def _hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
+def hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
+    """The change from ``old`` to ``new``; None if ``places`` do not fit it."""
     hunks, rebuilt, done = [], list[bytes](), 0
     for start, end, count in places:
         rebuilt += old[done:start]

@@ -15,7 +15,7 @@ from synapse_git.changes.undo.steps import Proposal
 from synapse_git.changes.undo.turn_choice import ChosenTurns
 from synapse_git.changes.undo.turn_file import TurnFile
 from synapse_git.changes.work.checkout_work import Work, is_called, matches
-from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.store import Stored
 
 
@@ -41,7 +41,7 @@ def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: boo
     if request.committed:
         lineages = [lineage for lineage in lineages if _is_uncommitted(work, follow, lineage)]
         committed = _committed(work, versions, chosen, request.pathspecs, lineages)
-        undone_files = CommittedUndo(work, versions, chosen, proposal).propose(committed, request.acting)
+        undone_files = CommittedUndo(work, versions, chosen, proposal).propose(committed)
         # A file that was renamed between two turns can be among both.
         taken = {file.now.path for file in committed}
         lineages = [lineage for lineage in lineages if lineage.paths[-1] not in taken]
@@ -56,7 +56,7 @@ def propose(work: Work, chosen: ChosenTurns, request: Request, *, inherited: boo
             proposal.left.append(Left(file.path, "inherited"))
         elif undone_file := file.propose(proposal, force=request.force):
             undone_files.append(undone_file)
-    placing.add_steps(work, versions, undone_files, Writer((chosen.agent,)), proposal)
+    placing.add_steps(work, versions, undone_files, proposal)
     return proposal
 
 

@@ -21,7 +21,6 @@ from synapse_git.changes.undo.turn_choice import LATER, ChosenTurns
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import Writer
 
 _HIDDEN = "it is marked skip-worktree or assume-unchanged. Remove the mark, or widen the sparse checkout"
 
@@ -38,15 +37,15 @@ class CommittedUndo:
         self._chosen = chosen
         self._proposal = proposal
 
-    def propose(self, files: Sequence[CommittedFile], actor: Writer) -> list[UndoneFile]:
-        """What the files become, as changes of ``actor``."""
+    def propose(self, files: Sequence[CommittedFile]) -> list[UndoneFile]:
+        """What the files become."""
         self._versions.check_out(version for file in files for version in file.versions)
         converted = self._work.tree.may_be_converted(file.now.path for file in files)
         filtered = filters.with_clean_filter(self._work.tree.root, converted)
         undone_files = []
         for file in files:
             if undone := self._propose_file(file, is_filtered=file.now.path in filtered):
-                undone_files.append(undone._replace(heir=actor, is_committed=True))
+                undone_files.append(undone._replace(is_committed=True))
         self._proposal.from_git |= filtered
         return undone_files
 
@@ -86,7 +85,7 @@ class CommittedUndo:
             cut, _ = hunks.without(paths, lines, self._chosen.strip)
             self._proposal.cuts[path] = cut
             target = reverted or Blob(_earlier_mode(first, blobs[-1], now), cut.content)
-        return UndoneFile(paths.whole, paths.result, target, lines, None, None)
+        return UndoneFile(paths.whole, paths.result, target, lines, None)
 
     def _was_just_undone(self, file: CommittedFile) -> bool:
         """Is the file as this very undo has left it? A second one could take somebody's equal lines."""

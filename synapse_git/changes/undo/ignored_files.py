@@ -60,7 +60,7 @@ def propose(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], proposa
             is_kept = work.store.blobs.is_intact(earlier.blob)
             updated.append(Updated(path, max(earlier.at, logged_at) if is_kept else 0.0))
         elif target := load(work, earlier):
-            proposal.add(Step(path, state, target, raw=True, heir=min(entries[0].owners, default=None)))
+            proposal.add(Step(path, state, target, raw=True))
             proposal.earlier[path] = Span(0.0, entries[0].at)
         else:
             detail = "the turn destroyed this ignored file, and the history has no copy of its last content"

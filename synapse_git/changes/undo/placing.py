@@ -12,7 +12,6 @@ from synapse_git.changes.undo.request import Left
 from synapse_git.changes.undo.steps import Proposal, Span, Step, present_version
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import Writer
 from synapse_git.history.storage.file_owners import Owned
 
 
@@ -20,7 +19,6 @@ class UndoneFile(NamedTuple):
     """The file at ``source`` becomes ``target`` at ``destination``. A path is '' where the file does not exist.
 
     ``lines``: its replayed line owners, if it is text. ``span``: when it was ``target``, if it ever was.
-    ``heir``: whose the lines are that come back, if only one writer had changes in the file.
     ``is_committed``, ``owned``: see `Step`.
     """
 
@@ -29,15 +27,12 @@ class UndoneFile(NamedTuple):
     target: Blob
     lines: list[Line] | None
     span: Span | None
-    heir: Writer | None
     is_committed: bool = False
     owned: Owned | None = None
 
 
-def add_steps(
-    work: Work, versions: FileVersions, files: Sequence[UndoneFile], heir: Writer, proposal: Proposal
-) -> None:
-    """A file whose earlier name is taken is an obstacle. ``heir``: see `Step`. Raises: CheckoutError."""
+def add_steps(work: Work, versions: FileVersions, files: Sequence[UndoneFile], proposal: Proposal) -> None:
+    """A file whose earlier name is taken is an obstacle. Raises: CheckoutError."""
     present = {}
     for file in files:
         for path in filter(None, (file.source, file.destination)):
@@ -50,14 +45,14 @@ def add_steps(
     arriving = {file.destination: file for file in files if file.destination}
     for path in sorted({*leaving, *arriving}):
         old, new = leaving.get(path), arriving.get(path)
-        step = Step(path, work.store.file(work.worktree, path), MISSING, raw=True, heir=heir)
+        step = Step(path, work.store.file(work.worktree, path), MISSING, raw=True)
         if new:
-            step = step._replace(target=new.target, heir=new.heir or heir, owned=new.owned)
+            step = step._replace(target=new.target, owned=new.owned)
         if old and old.destination not in ("", path):
             step = step._replace(moves_to=old.destination)
         file = arriving.get(path) or leaving[path]
         if file.is_committed:
-            step = step._replace(heir=file.heir, owned=None, is_committed=True)
+            step = step._replace(owned=None, is_committed=True)
         if old in (None, file) and {file.source, file.destination} <= {"", path}:
             step = step._replace(lines=file.lines)
         if step.target != versions.load(present[path]):

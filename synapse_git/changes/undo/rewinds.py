@@ -181,7 +181,7 @@ def _rewind_one_piece(work: Work, file: FileWork, tail: _Tail, strip: Strip, pro
         return
     is_text = not file.is_filtered and b"\0" not in (target.content or b"\0")
     owned = None if is_text and len(owners) == 1 else Owned(None, owners)
-    step = Step(file.path, file.state, target, raw=True, owned=owned, heir=min(others or owners, default=None))
+    step = Step(file.path, file.state, target, raw=True, owned=owned)
     _take(proposal, step)
     proposal.earlier[file.path] = Span.before(tail.first)
     if others != owners and file.is_filtered:
@@ -227,7 +227,7 @@ def _way_back(work: Work, path: str, file: FileWork | None, first: Entry) -> tup
     target = steps.load(work, first.before)
     if target is None:
         return None, None
-    return Step(path, state, target, raw=True, lines=lines, heir=min(first.owners, default=None)), target.content
+    return Step(path, state, target, raw=True, lines=lines), target.content
 
 
 def _by_owners(work: Work, file: FileWork | None, step: Step | None) -> bytes | None:

@@ -16,7 +16,6 @@ from synapse_git.changes.undo.trails import Trail
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_matching
-from synapse_git.history.lines.writers import PERSON
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK
 
@@ -75,7 +74,7 @@ def _way_back(work: Work, path: str, file: FileWork | None, trail: Trail) -> Ste
     if (before := trail.own[0].before) is None:
         return step
     target = steps.load(work, before)
-    return step._replace(target=target, raw=True, heir=PERSON) if target else None
+    return step._replace(target=target, raw=True) if target else None
 
 
 def _others_texts(file: FileWork, strip: Strip) -> set[bytes]:

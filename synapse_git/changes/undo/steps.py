@@ -13,7 +13,6 @@ from synapse_git.changes.turns.file_versions import Version
 from synapse_git.changes.undo.request import Left, Offer
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Copy, Entry, FileState, Place
@@ -27,7 +26,6 @@ class Step(NamedTuple):
 
     ``raw``: the target is in the worktree's form, not in the one that Git stores.
     ``lines``: the line owners before, if it is text. ``owned``: the owners afterwards, if they are known.
-    ``heir``: otherwise, whose the lines are that come back.
     ``moves_to``: the path whose step takes over the content that this file has now.
     ``places``: where a divided text changes. ``is_part``: only some of its hunks are undone.
     ``is_committed``: HEAD may have some of what is undone.
@@ -39,7 +37,6 @@ class Step(NamedTuple):
     raw: bool = False
     lines: Sequence[Line] | None = None
     owned: Owned | None = None
-    heir: Writer | None = None
     moves_to: str = ""
     places: tuple[Place, ...] = ()
     is_part: bool = False

@@ -224,11 +224,9 @@ class TurnFile:
         source = self.path if self._now.mode else ""
         destination = self._earlier_path() if target.mode else ""
         owners = self._earlier_owners()
-        if len(names_of(owners)) == 1:
-            return UndoneFile(source, destination, target, lines, span, min(owners))
         # A filtered file has no lines that would keep each writer's share.
-        shared = Owned(None, owners) if owners and self._is_filtered else None
-        return UndoneFile(source, destination, target, lines, span, None, owned=shared)
+        shared = Owned(None, owners) if len(names_of(owners)) > 1 and self._is_filtered else None
+        return UndoneFile(source, destination, target, lines, span, owned=shared)
 
     def _earlier_owners(self) -> Writers:
         """Who had changes in the file before the turns."""

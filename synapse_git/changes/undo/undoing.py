@@ -23,10 +23,11 @@ from synapse_git.changes.undo.unstaging import Unstaging
 from synapse_git.changes.work import patches, worktree_files
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, names_of
 from synapse_git.history.lines import line_matching, line_owners
-from synapse_git.history.lines.writers import Cause
+from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.checkout.reading import Reading, has_content
 from synapse_git.history.recording.checkout.working_tree import git_mode
+from synapse_git.history.recording.losses.earlier_writers import EarlierWriters
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.recovery import backups
 from synapse_git.history.storage import replacing
@@ -74,6 +75,7 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         since = plan.turns.start if plan.turns else 0.0
         earlier = {step.path: _before_writer(work, step.path, request, since) for step in changing}
         writes = _prepare(work, changing, files, earlier, plan.obstacles)
+        writes = _without_newly_changed(recorder, writes, cause_of, plan.obstacles)
         if plan.obstacles and not request.force:
             preview = Preview([], b"") if request.dry_run else None
             return outcome._replace(left=_sorted(plan.obstacles), ignored=(), preview=preview, refused=True)
@@ -85,14 +87,17 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         targets = {write.step.path: write.target for write in writes}
         unstaging = Unstaging(work, files, staged, plan.strip, request)
         unstaging.begin([write.step for write in writes], targets, plan.trails)
-        exact = {
-            write.step.path: _with_exact_owners(write.step, files.get(write.step.path), request) for write in writes
-        }
+        undo_id = os.urandom(4).hex()
+        causes = {step.path: _cause(step, request, undo_id, since) for step in changing}
+        exact = {}
+        for step in changing:
+            exact[step.path] = _with_exact_owners(work, step, files.get(step.path), request, causes[step.path])
         written = _write(work, writes, left)
-        undo_id = _record(recorder, request, written, copies, cause_of, outcome.turns)
+        _record(recorder, request, written, copies, causes, cause_of, outcome.turns)
         carried = {step.moves_to for step in written if step.state}
         for step in (*written, *relabelled):
-            _set_owners(work, exact.get(step.path, step), was_clean=not step.state and step.path not in carried)
+            was_clean = not step.state and step.path not in carried
+            _set_owners(work, exact.get(step.path, step), request.acting, was_clean=was_clean)
         unstaging.end([step.path for step in written])
     done, unstaged = [], []
     for path in sorted(step.path for step in written):
@@ -237,6 +242,24 @@ def _copy(work: Work, step: Step) -> tuple[Snapshot, Copy]:
     return standing, copy
 
 
+def _without_newly_changed(
+    recorder: Recorder, writes: Sequence[_Write], cause_of: CauseOf, left: list[Left]
+) -> list[_Write]:
+    """Leave the files that were clean for the plan, and were saved since. They have no record for `_copy` to compare.
+
+    A save after this check differs from the snapshot, which the replacer notices.
+    """
+    for paths in index.batches([write.step.path for write in writes if write.step.state is None]):
+        recorder.record(paths, cause_of)
+    unchanged = []
+    for write in writes:
+        if write.step.state is None and recorder.store.file(recorder.id, write.step.path):
+            left.append(_failed(write.step, Changed()))
+        else:
+            unchanged.append(write)
+    return unchanged
+
+
 def _write(work: Work, writes: Sequence[_Write], left: list[Left]) -> list[Step]:
     """Returns the steps that were taken. Deletions come first, since a directory may have replaced a file."""
     written = []
@@ -295,27 +318,33 @@ def _in_worktree_form(
 # ---- the history ----
 
 
+def _cause(step: Step, request: Request, undo_id: str, since: float) -> Cause:
+    """The undone writer takes its own lines out, so they leave no trace. Undoing a commit is the actor's change."""
+    writer = request.acting if step.is_committed else request.undone_writer
+    call, reason = UNDO_CALL + undo_id, f"undo of {request.writer}"
+    return Cause(writer, call, reason, restores=True, undoes_since=since, reverts_commit=step.is_committed)
+
+
 def _record(
     recorder: Recorder,
     request: Request,
     steps: Sequence[Step],
     copies: Mapping[str, Copy],
+    causes: Mapping[str, Cause],
     cause_of: CauseOf,
     turns: Sequence[int],
-) -> str:
-    """Give each file one entry, marked as an undo. Returns the id of the undo."""
+) -> None:
+    """Give each file one entry, marked as an undo."""
     store, by_path = recorder.store, {step.path: step for step in steps}
-    undo_id = os.urandom(4).hex()
-    call, reason = UNDO_CALL + undo_id, f"undo of {request.writer}"
 
     def cause(reading: Reading) -> Cause:
-        step = by_path.get(reading.path)
-        return Cause(step.heir or request.undone_writer, call, reason, restores=True) if step else cause_of(reading)
+        return causes[reading.path] if reading.path in by_path else cause_of(reading)
 
     for paths in index.batches(by_path):
         recorder.record(paths, cause, paths)
     with store.transaction():
         for step in steps:
+            call, reason = causes[step.path].call, causes[step.path].reason
             newest = store.latest_entries_of(recorder.id, step.path, limit=1)
             own = next((one for one in newest if one.entry.call == call), None)
             entry = own.entry if own else Entry(time.time(), call=call, reason=reason)
@@ -327,35 +356,36 @@ def _record(
             if not step.is_part:
                 entry = replace(entry, undone_turns=tuple((request.writer, number) for number in turns))
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
-    return undo_id
 
 
-def _with_exact_owners(step: Step, file: FileWork | None, request: Request) -> Step:
+def _with_exact_owners(work: Work, step: Step, file: FileWork | None, request: Request, cause: Cause) -> Step:
     """The undo of turns knows where it changes the file, but not whose the other lines are."""
     lines = file.owned.lines if file and not file.origin else None
     is_exact = step.places or (step.is_committed and step.target and undo_steps.is_text(step.target))
-    if step.owned or not (is_exact and step.heir and step.target and file and lines):
+    if step.owned or not (is_exact and step.target and file and lines):
         return step
     content = step.target.content or b""
     texts = line_matching.split(content.replace(b"\r\n", b"\n") if file.state.stored else content)
     if step.is_committed:
-        # The writer's uncommitted changes go first. Otherwise they would stay on record, as rewritten by the heir.
+        # The writer's uncommitted changes go first. Otherwise they would stay on record, as rewritten by the actor.
         strip = by_writer.stripper(request, inherited=True)
         chosen = hunks.only_differing(texts, lines, strip)
         _, lines = hunks.without(Paths(step.path, step.path, step.path), chosen, strip)
+    at_places = file_versions.hunks_at(step.places, line_owners.current(lines), texts)
+    written = line_owners.write(lines, cause.writer, texts, exact=True, hunks=at_places)
     known, result = set(lines), []
-    for line in file_versions.written(lines, step.heir, texts, step.places):
+    for line in EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).settle(written.lines):
         is_undone = line.removed_by and line not in known and any(map(request.selects, line.added_by))
         if not is_undone:
             result.append(line)
     return step._replace(owned=file.owned._replace(lines=result))
 
 
-def _set_owners(work: Work, step: Step, *, was_clean: bool) -> None:
+def _set_owners(work: Work, step: Step, actor: Writer, *, was_clean: bool) -> None:
     """The recorder has inferred the owners from a diff. These are exact. ``was_clean``: it had none before."""
     file = work.file(step.path)
     if file and step.is_committed and was_clean:
-        relabel.files(work.store, work.worktree, [step.path], lambda owner: step.heir or owner)
+        relabel.files(work.store, work.worktree, [step.path], lambda owner: owner if owner == PERSON else actor)
     elif file and step.owned:
         lines = step.owned.lines
         if lines is None and file.is_filtered and len(step.owned.whole) == 1:  # this keeps the counts of its lines

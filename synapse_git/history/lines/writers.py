@@ -141,7 +141,9 @@ class Share(NamedTuple):
 class Cause(NamedTuple):
     """Who changed a file. ``exact``: by an edit tool's exact replacement; ``generates``: by a run of tests.
 
-    ``restores``: the hub put a lost version back, which is no loss in its turn.
+    ``restores``: an undo or a recovery put a version back, which is no loss in its turn.
+    ``overwrites``: that recovery replaced the whole file, instead of reversing one loss.
+    ``undoes_since``: the start of the undone turns, in Unix seconds. ``reverts_commit``: HEAD has what is undone.
     ``quoted``: the writer's call spells the new lines out. ``unnamed``: it does not name the file.
     ``stashes``: the ids of the stash entries that the call applies. ``began``: its start, in Unix seconds.
     ``from_git``: the call runs Git, and the new content is one of Git's objects.
@@ -161,3 +163,6 @@ class Cause(NamedTuple):
     stashes: tuple[str, ...] = ()
     from_git: bool = False
     began: float = 0.0
+    overwrites: bool = False
+    undoes_since: float = 0.0
+    reverts_commit: bool = False

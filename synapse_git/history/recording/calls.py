@@ -118,7 +118,8 @@ class Calls:
 
         if inquiry.needs_text and not restores:
             return inquiry.cause(inquiry.whole())._replace(divide=divide)
-        return concluded(inquiry.whole())._replace(restores=restores)
+        overwrites = restores and not pending_recoveries.reverses_a_loss(self._store, full)
+        return concluded(inquiry.whole())._replace(restores=restores, overwrites=overwrites)
 
     def _was_declined(self, call: Call) -> bool:
         """No hook reports a no, so the call stays open for a moment after it. It cannot write then."""

@@ -222,6 +222,8 @@ def _lost_by_recovery(undone: list[Undone], cause: Cause) -> list[Undone]:
     """Reversing a loss is no loss, unless an agent takes out lines that the person saved along with it."""
     if not cause.writer.agents:
         return []
+    if cause.overwrites:  # anybody's later work goes too
+        return undone
     return [Undone(hunk.owners, hunk.added) for hunk in undone if hunk.added and PERSON in hunk.owners]
 
 

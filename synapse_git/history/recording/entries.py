@@ -12,6 +12,7 @@ from synapse_git.history.lines.line_matching import is_significant, unwrapped
 from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.losses.earlier_writers import have_one_writer
 from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.losses.survival import Survival
@@ -66,7 +67,8 @@ class Entries:
             rebased, generated = old.base != one.base_key, _is_generated(draft)
             before = _without_placeholder(old.copy)
             entry = replace(entry, before=before, owners=old.ownership.owners, generated=generated, rebased=rebased)
-            if old.ownership.runs and not any(owner.overlaps(cause.writer) for owner in entry.owners):
+            is_only_own = have_one_writer(entry.owners) and all(map(cause.writer.overlaps, entry.owners))
+            if old.ownership.runs and (rebased or not is_only_own):
                 entry = replace(entry, ownership=old.ownership)
             if one.nested_in:  # no loss, but the copy may be all that is left if that repository goes
                 entry = replace(entry, removal=bool(before.blob))

@@ -175,7 +175,9 @@ class Archive:
         if at and way is Way.BESIDE:
             return self._write_beside(self._as_of(root, path, target, at), at)
         if at:
-            return self._write_all(self._as_of(root, path, target, at), progress, at=at, force=True)
+            chosen = self._as_of(root, path, target, at)
+            self._announce(chosen)
+            return self._write_all(chosen, progress, at=at, force=True)
         lost = self.lost(
             lambda one: repo_paths.covers(target, one.full) or repo_paths.covers(path, one.path), loss=loss
         )
@@ -263,8 +265,7 @@ class Archive:
                     merged.add(result.full)
                 else:
                     failed.append(Failure(version, _why_unmergeable(version, present), is_unmergeable=True))
-        with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
-            pending_recoveries.announce(self.store, [one for one in placed if one.stored and one.is_kept])
+        self._announce([*placed, *(version._replace(steps=()) for version in replaced)])
         outcome = self._write_all([*placed, *replaced], progress, force=force)
         recovered = []
         for one in outcome.recovered:
@@ -272,6 +273,10 @@ class Archive:
             renamed_from = earlier_paths.get(full, "")
             recovered.append(one._replace(is_merged=full in merged, renamed_from=renamed_from, similar=similar[full]))
         return Outcome(recovered, [*outcome.failed, *failed])
+
+    def _announce(self, chosen: Sequence[Version]) -> None:
+        with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
+            pending_recoveries.announce(self.store, [version for version in chosen if version.is_kept])
 
     @contextmanager
     def _reversals(self) -> Iterator[Reversals]:
@@ -339,6 +344,7 @@ class Archive:
         if database.has_later_log() and not force:
             raise Unmergeable(_HAS_LATER_LOG)
         database = database._replace(sidecars=[*map(self._guarded, database.sidecars)])
+        self._announce(database.sidecars)
         kept_at = databases.write(self.store, database, replacer)
         return Recovered(database.main, version.root, kept_at, sidecars=database.sidecars)
 

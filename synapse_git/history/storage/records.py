@@ -89,7 +89,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``undone``: for a change made by `undo`, the state before it. It is deliberate, and so no loss.
     ``at_head``: HEAD's version at the time, as `FileState.base`; None in entries of 0.3.0.
     ``late``: it only adds the copy of an earlier change, so ``before`` says nothing.
-    ``ownership``: whose each line of ``before`` was; for a loss, and for a writer's first change among others'.
+    ``ownership``: whose each line of ``before`` was. It may be missing if all were the writer's own.
     ``restored``: it brought a lost version back.
     ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but is no loss.
     ``places``: for an undo that divided a text, where it changed it. Among equal lines a diff could only guess that.

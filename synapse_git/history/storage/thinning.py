@@ -56,7 +56,8 @@ def superfluous(entries: Iterable[Stored], turns: Mapping[str, Sequence[Turn]], 
             yield Dropped(stored.id)
         elif successor and turn_of(successor) == turn_of(stored) and _continues(successor, stored):
             entry = replace(successor.entry, before=stored.entry.before, owners=stored.entry.owners)
-            successors[file] = successor._replace(entry=replace(entry, late=stored.entry.late))
+            entry = replace(entry, ownership=stored.entry.ownership, late=stored.entry.late)
+            successors[file] = successor._replace(entry=entry)
             yield Dropped(stored.id, successors[file])
 
 

@@ -1,4 +1,4 @@
-"""Let whoever records next know that `recover` is reversing a loss, so that this is not taken for a new one."""
+"""Let whoever records next know that `recover` is writing a file, so that this is not taken for an edit or a loss."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _ENTRIES = "recovered entries"
 
 
 def announce(store: Store, versions: Iterable[Version]) -> None:
-    """These are about to be written, each to reverse the loss that its steps made."""
+    """These are about to be written. One with steps reverses the loss that those made."""
     with store.transaction():
         for version in versions:
             store.put_fact(_KIND, _key(version.full), version.copy.blob.encode())
@@ -33,6 +33,10 @@ def is_announced(store: Store, full: str, reading: Reading) -> bool:
     if blob is None or bool(blob) != bool(reading.mode):
         return False
     return reading.raw is None or blob_id(reading.raw) == blob.decode()
+
+
+def reverses_a_loss(store: Store, full: str) -> bool:
+    return bool(store.fact(_ENTRIES, _key(full)))
 
 
 def reversed_entries(store: Store, full: str, reading: Reading) -> list[Stored]:

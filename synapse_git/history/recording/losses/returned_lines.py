@@ -20,6 +20,7 @@ from synapse_git.history.lines.writers import NOBODY, CallKind, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.recording.drafts import Draft, recorded_content
 from synapse_git.history.recording.losses import pending_recoveries
+from synapse_git.history.recording.losses.earlier_writers import EarlierWriters
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import file_owners
@@ -75,6 +76,12 @@ class Returns:
 
     def follow(self, draft: Draft) -> None:
         """Give the lines that ``draft`` brings back to their earlier owners."""
+        self._follow_removals(draft)
+        if draft.cause.restores:
+            EarlierWriters(self._store, self._worktree, self._tree, draft.path, draft.cause).give_back(draft)
+
+    def _follow_removals(self, draft: Draft) -> None:
+        """Find the losses, stashes and undos that ``draft`` reverses."""
         if draft.cause.restores and self._follow_recovery(draft):
             return
         earlier, renamed = [*self._earlier(draft.path)], [*self._stashed_under_old_name(draft)]
