@@ -27,6 +27,7 @@ from synapse_git.history.recording.by_git.git_moves import GitMoves
 from synapse_git.history.recording.by_git.merge_result import MergeResult
 from synapse_git.history.recording.by_git.mixed_calls import MixedCalls
 from synapse_git.history.recording.by_git.replays import Replays
+from synapse_git.history.recording.by_git.reset_files import ResetFiles
 from synapse_git.history.recording.by_git.restored_by_git import GitReturns
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.recording.checkout.stashes import Stashes
@@ -184,6 +185,11 @@ class Recorder:
             if by_git := mixed.version_by_git(reading, cause):
                 yield save_earlier(reading, *by_git)
             found.append((reading, cause))
+        reset_files = ResetFiles(self.tree, head, git_returns.head_path, found)
+        for (reading, cause), committed in reset_files.versions(partial(self.store.file, self.id)):
+            yield save_earlier(reading, *committed)
+            if reading not in readings:
+                found.append((reading, cause))
         found = [(reading, mixed.cause(reading, cause)) for reading, cause in found]
         drafts = []
         for reading, cause in moved_files.with_doubt_about_new_names(found):

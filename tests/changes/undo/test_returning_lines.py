@@ -73,3 +73,33 @@ def test_a_recovered_version_has_its_earlier_writers(box, repo, by_agent):
     assert clone.shown(clone.agent.name) == ["+AGENT"]
     box.synapse("undo", "--last")
     assert "MINE" in clone.sh("cat long")
+
+
+@pytest.mark.parametrize(
+    ("earlier", "command"),
+    [
+        ("git switch -q main", "git switch -q feat && git reset -q HEAD~"),
+        ("git switch -qc other HEAD~", "git switch -q feat && git reset -q --soft HEAD~"),
+        ("git switch -q main", "git switch -q feat && git reset -q HEAD~ && git mv long moved"),
+        ("true", "git reset -q HEAD~ && git mv long moved && mv notes ideas"),
+        ("true", "git reset -q HEAD~ && sed -i.bak s/MINE/MINE2/ long && rm long.bak"),
+    ],
+)
+def test_your_lines_stay_yours_when_a_reset_is_joined_with_other_commands(box, repo, earlier, command):
+    clone = Clone(box)
+    clone.turn("git add long notes && git commit -qm wip", earlier)
+    before = clone.sh("git show feat:long feat:notes")
+    clone.turn(command, "echo AGENT >new")
+
+    box.done("synapse-git", "undo", "--last")
+
+    assert clone.sh("cat long notes") == before
+    assert clone.shown("you") == ["+MINE", "+NOTES"]
+    assert clone.shown(clone.agent.name) == []
+
+
+def test_an_agent_keeps_what_it_writes_commits_and_resets_in_one_call(box, repo):
+    clone = Clone(box)
+    clone.turn("echo AGENT >new && git add new && git commit -qm wip && git reset -q HEAD~")
+
+    assert clone.shown(clone.agent.name) == ["+AGENT"]

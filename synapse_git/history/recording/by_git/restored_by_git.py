@@ -79,10 +79,15 @@ class GitReturns:
 
     def _follow_reset(self, draft: Draft) -> bool:
         """Does the file have changes that HEAD had until now, as after ``reset --soft`` or an amend that drops them?"""
+        may_be_reset = draft.changed and not (draft.cause.exact or draft.cause.restores)
+        commits = self.head_path.reset_commits(draft.cause.began) if may_be_reset else []
+        if self._old_head not in ("", self._head, *commits) and self._has_old_head:
+            commits.append(self._old_head)
+        return any(self._follow_reset_of(commit, draft) for commit in commits)
+
+    def _follow_reset_of(self, commit: str, draft: Draft) -> bool:
         reading = draft.reading
-        if self._old_head in ("", self._head) or not self._has_old_head:
-            return False
-        previous = self._tree.objects.entry(self._old_head, draft.path)
+        previous = self._tree.objects.entry(commit, draft.path)
         # After a switch, a fix may well make the file what the last branch had.
         if previous == reading.base or (not reading.old and self.head_path.has_only_switched):
             return False
@@ -94,14 +99,20 @@ class GitReturns:
             if not change.is_in(added, removed) or self.head_path.has_only_advanced:
                 return False
             added, removed = added & Counter(change.added), removed & Counter(change.removed)
-        draft.returned += self._with_earlier_writers(draft, added, removed, is_whole=is_untouched)
+        draft.returned += self._with_earlier_writers(draft, previous, added, removed, is_whole=is_untouched)
         _credit_git(draft)
         return True
 
     def _with_earlier_writers(
-        self, draft: Draft, added: Counter[bytes], removed: Counter[bytes], *, is_whole: bool
+        self,
+        draft: Draft,
+        previous: TreeEntry | None,
+        added: Counter[bytes],
+        removed: Counter[bytes],
+        *,
+        is_whole: bool,
     ) -> list[Undone]:
-        """``is_whole``: these are all the new changes of the file."""
+        """``previous``: the version in the commit. ``is_whole``: these are all the new changes of the file."""
         commits = committed_lines.since(self._store, draft.path, draft.reading.base_key)
         hunks = [
             replace(hunk, owners=self._owners_now(hunk.owners, commit.at, draft))
@@ -110,15 +121,12 @@ class GitReturns:
         ]
         # Where the diff of several commits differs from theirs, it has other brackets, or takes a line for moved.
         is_explained = not any(map(is_significant, (added - removed) + (removed - added)))
-        has_known_writer = bool(hunks) or (bool(commits) and self._is_previous_version(draft, commits[0].base))
+        previous_id = previous.id if previous else ""
+        has_known_writer = bool(hunks) or (bool(commits) and commits[0].base.partition(" ")[2] == previous_id)
         rest_owners = _PERSONS
         if is_explained and has_known_writer:
             rest_owners = hunks[0].owners if hunks else self._owners_now(commits[0].owners, commits[0].at, draft)
         return [*hunks, _hunk(rest_owners, added, removed, is_whole=is_whole)]
-
-    def _is_previous_version(self, draft: Draft, base: str) -> bool:
-        previous = self._tree.objects.entry(self._old_head, draft.path)
-        return base.partition(" ")[2] == (previous.id if previous else "")
 
     @cached_property
     def _has_old_head(self) -> bool:

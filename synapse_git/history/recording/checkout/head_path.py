@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import cached_property
 from itertools import pairwise, takewhile
 
+from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
 from synapse_git.repo import refs
 
 _MAX_MOVES = 200
@@ -46,6 +47,28 @@ class HeadPath:
         """The last commit that was made of the checkout's files before any other move, '' for none."""
         own = [*takewhile(_commits_the_files, self._moves or ())]
         return own[-1].commit if own else ""
+
+    def reset_commits(self, began: float) -> list[str]:
+        """The commits that resets have left in a call which ``began`` at that Unix time, newest first.
+
+        HEAD may have come to one by a switch, and may be back at ``old_head`` now. A commit that the call has made
+        itself can have lines that were never recorded, so the one before it is listed instead.
+        """
+        if not began or refs.head_moved_at(self._git_dir) < began - CLOCK_STEP_S:
+            return []
+        commits = []
+        is_reset = False
+        for move, earlier in pairwise(self._log):
+            if move.at < int(began):
+                break
+            is_reset |= move.message.startswith("reset:") and move.commit != earlier.commit
+            is_start = earlier.commit == self._old_head or earlier.at < int(began)
+            if is_reset and (is_start or not _commits_the_files(earlier)):
+                commits.append(earlier.commit)
+                is_reset = False
+            if is_start:
+                break
+        return commits
 
     def commits_since(self, at: float) -> list[str]:
         """Those made of the checkout's files since that Unix time, also if HEAD has returned to ``old_head``."""

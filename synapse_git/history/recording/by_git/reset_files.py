@@ -1,0 +1,105 @@
+"""Find the files that one call took out of a commit and then moved or edited, as ``git reset HEAD~ && git mv`` does.
+
+The commit's version is recorded first. So its lines get their earlier writers, and only the rest is the call's work.
+"""
+
+from __future__ import annotations
+
+import stat
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines.writers import CallKind, Cause
+from synapse_git.history.recording import shares
+from synapse_git.history.recording.checkout.head_path import HeadPath
+from synapse_git.history.recording.checkout.reading import Reading, has_content
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.repo import git
+from synapse_git.repo.git_objects import TreeEntry
+
+Found = tuple[Reading, Cause]
+
+
+class ResetFiles:
+    """For one pass, which has ``found`` these changes. Methods may raise `CheckoutError`."""
+
+    def __init__(self, tree: WorkingTree, head: str, head_path: HeadPath, found: Sequence[Found]) -> None:
+        self._tree = tree
+        self._head = head
+        self._head_path = head_path
+        self._found = {reading.path: (reading, cause) for reading, cause in found}
+        self._written = [(reading, cause) for reading, cause in found if _is_written_by_command(reading, cause)]
+        self._gained: dict[str, set[bytes]] = {}
+
+    def versions(self, is_recorded: Callable[[str], object]) -> Iterator[tuple[Found, Found]]:
+        """Each such file as it is now, and as the reset left it. Files with a record need no other version."""
+        if not self._written:
+            return
+        first, call = self._written[0]
+        for commit in self._head_path.reset_commits(call.began):
+            for path in self._changed_paths(commit):
+                if is_recorded(path):
+                    continue
+                base = self._tree.objects.entry(self._head, path)
+                if base and path not in self._found:
+                    continue
+                # A file that the commit had added leaves nothing to read once it has moved.
+                missing = Reading(path, None, None, first.changed_at, clean=True)
+                reading, cause = self._found.get(path, (missing, call))
+                if cause.began and (version := self._version(reading, self._tree.objects.entry(commit, path))):
+                    yield (reading, cause), (version, cause._replace(kind=CallKind.ONLY_GIT, quoted=False))
+
+    def _changed_paths(self, commit: str) -> list[str]:
+        with suppress(git.GitFailed):  # a partial clone may lack a tree
+            return self._tree.between(commit, self._head)
+        return []
+
+    def _version(self, reading: Reading, committed: TreeEntry | None) -> Reading | None:
+        if committed is None or not stat.S_ISREG(committed.mode) or has_content(committed, reading.stored):
+            return None
+        is_plain = stat.S_ISREG(reading.mode) and bool(reading.blob) and not shares.is_filtered(reading)
+        if reading.ignored or reading.excluded or (reading.mode and not is_plain):
+            return None
+        content = self._content(committed)
+        if not content or not self._has_moved_or_edited(reading, content):
+            return None
+        return shares.with_content(replace(reading, mode=reading.mode or committed.mode), content)
+
+    def _has_moved_or_edited(self, reading: Reading, content: bytes) -> bool:
+        """The reflog does not say whether a reset was hard. It was not if the commit's lines are still around."""
+        added = _lines(content) - _lines(self._content(reading.base))
+        missing = added - _lines(reading.stored or b"")
+        if reading.mode and not missing:
+            return False  # they are in place, and are found by their text
+        for other, _ in self._written:
+            if other.stored == content:
+                return True
+            missing -= self._new_lines(other)
+        edits = list(line_matching.similar_pairs(sorted(missing), sorted(self._new_lines(reading))))
+        # A few equal lines may be chance.
+        return bool(added) and 2 * (len(missing) - len(edits)) <= len(added)
+
+    def _new_lines(self, reading: Reading) -> set[bytes]:
+        if reading.path not in self._gained:
+            self._gained[reading.path] = _lines(reading.stored or b"") - _lines(self._content(reading.base))
+        return self._gained[reading.path]
+
+    def _content(self, entry: TreeEntry | None) -> bytes:
+        if entry is None or not stat.S_ISREG(entry.mode):
+            return b""
+        return self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES) or b""
+
+
+def _is_written_by_command(reading: Reading, cause: Cause) -> bool:
+    if not cause.began or cause.exact or cause.restores or cause.writer.how == "git":
+        return False
+    is_as_recorded = reading.old is not None and reading.old.copy.blob == reading.blob
+    return bool(reading.blob) and not (reading.clean or reading.ignored or is_as_recorded)
+
+
+def _lines(content: bytes) -> set[bytes]:
+    return set(filter(is_significant, line_matching.split(content)))
