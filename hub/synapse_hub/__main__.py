@@ -209,7 +209,13 @@ def _run(state: str) -> bool:
         app = make_app(services)
         server = Server(configured(app), services)
         listening = Listening(state, app, services, server)
-        undoing = Undoing(hooks.histories, hooks.checkout_at, hooks.after_undo.follow, hooks.before_undo.check)
+        undoing = Undoing(
+            hooks.histories,
+            hooks.checkout_at,
+            hooks.after_undo.follow,
+            hooks.before_undo.check,
+            hooks.before_undo.check_removal,
+        )
         splitting = Splitting(hooks.histories, hooks.checkout_at, hooks.after_split.follow)
         host = Host(
             hooks, hooks.conflicts, undoing, splitting, listening.open_for_peers, WebPage(services, server).link

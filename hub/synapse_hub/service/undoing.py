@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from synapse_git.agents import later_sessions
@@ -21,12 +22,14 @@ class Undoing(NamedTuple):
     """``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
 
     ``check_claims``: raises `Rejected` unless the agent may edit those files.
+    ``check_removal``: the same, unless it may remove the person's lines from them.
     """
 
     histories: Histories
     checkout_at: Callable[[str], Checkout]
     after: Callable[[Checkout, Request, Outcome, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
+    check_removal: Callable[[str, Sequence[str]], None]
 
     def undo(self, root: str, request: Request) -> Outcome:
         """Not for the event loop. Raises: Rejected, SynapseError."""
@@ -36,12 +39,15 @@ class Undoing(NamedTuple):
         if request.actor and request.committed and not (request.dry_run or request.lists_changes):
             planned = _undo_in(self.histories, here, request._replace(dry_run=True))
             self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
-        outcome = _undo_in(self.histories, here, request)
+        require_yes = partial(self.check_removal, request.actor) if request.actor else None
+        outcome = _undo_in(self.histories, here, request, require_yes)
         self.after(here, request, outcome, began)
         return outcome
 
 
-def _undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
+def _undo_in(
+    histories: Histories, here: Checkout, request: Request, require_yes: undo.RequireYes | None = None
+) -> Outcome:
     if not here.outer.installed():
         raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
     history = histories.of(here)
@@ -50,7 +56,7 @@ def _undo_in(histories: Histories, here: Checkout, request: Request) -> Outcome:
         watched.sync(thorough=True)
         watched.check_stamps()
         try:
-            outcome = undo.undo(watched.recorder, request, lambda reading: history.cause_of(watched, reading))
+            outcome = undo.undo(watched.recorder, request, partial(history.cause_of, watched), require_yes)
         except OSError as error:
             raise CheckoutError(f"the undo has failed: {error}") from error
         finally:

@@ -77,4 +77,6 @@ def _is_back(stored: Stored, history: list[Stored]) -> bool:
 
 def _destroys(entry: Entry) -> bool:
     """A database that changes during a command may hold a running server's data too, so that is not enough."""
+    if entry.writer.how == "background" and entry.after.mode:
+        return False  # the person may have saved it, such as `.env` beside a dev server
     return not entry.undone and (entry.removal or bool(entry.victims) or not entry.writer.is_guess)

@@ -6,13 +6,15 @@ A turn is replayed from entries, and `diff` reads the line owners. Where the two
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 
 from synapse_git.changes.undo.request import Left, Request
-from synapse_git.changes.undo.steps import Proposal
+from synapse_git.changes.undo.steps import Proposal, Step
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import YOU, Writers
 
 
 def check(work: Work, request: Request, proposal: Proposal) -> None:
@@ -34,6 +36,41 @@ def check(work: Work, request: Request, proposal: Proposal) -> None:
             if _is_others(line, request) and not remaining[fingerprint(line.text)]:
                 proposal.obstacles.append(Left(path, "shared", names_of(line.added_by), number))
                 break
+
+
+def persons_at_stake(work: Work, request: Request, steps: Sequence[Step]) -> list[str]:
+    """The paths from which ``steps`` would remove lines that are, or may be, the person's. Raises: CheckoutError."""
+    missing = Counter[bytes]()
+    persons: dict[str, set[bytes]] = {}
+    paths = []
+    for step in steps:
+        file = work.file(step.path)
+        if step.target:
+            missing.subtract(map(fingerprint, line_matching.split(step.target.content or b"")))
+        if file is None or not file.mode:
+            continue
+        if file.owned.lines is None:
+            loses_all_changes = (step.target is None or step.deletes) and not step.moves_to
+            if loses_all_changes and _may_be_persons(file.owned.owners):
+                paths.append(step.path)
+            continue
+        for line in file.owned.lines:
+            if line.removed_by or not is_significant(line.text):
+                continue
+            goes_back = line.touch_up and not step.deletes and any(map(request.selects, line.touch_up.by))
+            if _may_be_persons(line.added_by) and not goes_back:
+                persons.setdefault(step.path, set()).add(fingerprint(line.text))
+                missing[fingerprint(line.text)] += 1
+            elif step.target and not line.added_by:  # an equal line of HEAD does not stand in for the person's
+                missing[fingerprint(line.text)] += 1
+    for path, texts in persons.items():
+        if any(missing[text] > 0 for text in texts):
+            paths.append(path)
+    return sorted(paths)
+
+
+def _may_be_persons(owners: Writers) -> bool:
+    return any(YOU in owner.candidates and owner.how != "git" for owner in owners)
 
 
 def _is_others(line: Line, request: Request) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -14,7 +14,7 @@ from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.dividing.cuts import Paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import file_versions
-from synapse_git.changes.undo import by_writer, hunks, planning
+from synapse_git.changes.undo import by_writer, hunks, others_lines, planning
 from synapse_git.changes.undo import steps as undo_steps
 from synapse_git.changes.undo.planning import Plan
 from synapse_git.changes.undo.request import Done, Left, Outcome, Preview, Request, Result, Unstaged
@@ -39,6 +39,9 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _LOCK_PATIENCE_S = 3.0
 
+RequireYes = Callable[[Sequence[str]], None]
+"""Gets the paths in which a forced undo would remove the person's lines. It raises unless they have agreed."""
+
 
 class _Write(NamedTuple):
     """``standing``, whose copy is ``copy``, becomes ``target``, with the permissions of ``model``."""
@@ -50,10 +53,11 @@ class _Write(NamedTuple):
     model: Copy
 
 
-def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
+def undo(recorder: Recorder, request: Request, cause_of: CauseOf, require_yes: RequireYes | None = None) -> Outcome:
     """All of it or, if there is an obstacle, nothing. Nobody else may use ``recorder`` meanwhile.
 
-    ``cause_of``: for other writers' changes. Raises: CheckoutError, UsageError.
+    ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request.
+    Raises: CheckoutError, UsageError.
     """
     work = Work.of(recorder)
     work.take_uncertain([request.writer], request.pathspecs, with_doubtful=False)
@@ -83,6 +87,10 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf) -> Outcome:
         left = [*plan.obstacles, *plan.left]
         if request.dry_run:
             return outcome._replace(left=_sorted(left), preview=_preview(work, writes, plan))
+        if request.force and require_yes:
+            at_stake = others_lines.persons_at_stake(work, request, [write.step for write in writes])
+            if at_stake:
+                require_yes(at_stake)
         copies = {write.step.path: write.copy for write in writes}
         targets = {write.step.path: write.target for write in writes}
         unstaging = Unstaging(work, files, staged, plan.strip, request)
@@ -375,7 +383,9 @@ def _with_exact_owners(work: Work, step: Step, file: FileWork | None, request: R
     written = line_owners.write(lines, cause.writer, texts, exact=True, hunks=at_places)
     known, result = set(lines), []
     for line in EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).settle(written.lines):
-        is_undone = line.removed_by and line not in known and any(map(request.selects, line.added_by))
+        # Somebody else's line that goes has moved back to another file. A trace here would double it later.
+        leaves_no_trace = any(map(request.selects, line.added_by)) or (line.added_by and not step.is_committed)
+        is_undone = line.removed_by and line not in known and leaves_no_trace
         if not is_undone:
             result.append(line)
     return step._replace(owned=file.owned._replace(lines=result))

@@ -1,11 +1,11 @@
-"""Check an agent's undo of committed lines against the claims, since it is a new edit of those files."""
+"""Check an agent's undo. That of a commit is a new edit, and meets the claims. A forced one may need a yes."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
 from synapse_git.agents import agent_names
-from synapse_git.base import texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree
@@ -29,11 +29,20 @@ class BeforeUndo:
         if problem := self._claims.judge_edit(agent, here, paths, tells_holder=False):
             detail = ". ".join(line.strip() for line in texts.refusal(problem | {"reason": "", "fix": ""}))
             raise Rejected(problem["reason"], detail, "Nothing was undone. Tell the user, or try again later")
+        self._require(agent, self._claims.persons.questions(agent, here, paths), "SCOPE_CONFLICT")
+
+    def check_removal(self, agent: str, files: Sequence[str]) -> None:
+        """Removing the person's lines from ``files`` needs their yes. Raises: Rejected."""
+        shown = texts.few([repo_paths.show(path) for path in files])
+        question = f"synapse-git undo --force would discard the user's uncommitted edits in {shown}."
+        self._require(agent, [question], "NOT_OWNER")
+
+    def _require(self, agent: str, questions: Sequence[str], reason: str) -> None:
         try:
-            ApprovalWithinCall(self._env, agent).require(self._claims.persons.questions(agent, here, paths))
+            ApprovalWithinCall(self._env, agent).require(questions)
         except Objection as objection:
             question, _, fix = str(objection).partition("\n")
-            raise Rejected("SCOPE_CONFLICT", f"Nothing was undone. {question}", fix.replace("\n", " ")) from objection
+            raise Rejected(reason, f"Nothing was undone. {question}", fix.replace("\n", " ")) from objection
 
     def _without_exempt(self, agent: str, here: Checkout, paths: list[str]) -> list[str]:
         """Leave out what the agent's session holds, and what edits have claimed here: an undo keeps their lines."""
