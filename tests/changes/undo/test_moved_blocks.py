@@ -111,7 +111,7 @@ def test_two_lines_another_agent_and_a_later_turn_make_no_move(box):
 
 @BOTH
 @TARGETS
-@pytest.mark.parametrize(("half", "is_yours"), [("cut", False), ("paste", False)])
+@pytest.mark.parametrize(("half", "is_yours"), [("cut", False), ("paste", False), ("paste", True)])
 def test_a_line_of_either_half_undoes_the_move_and_nothing_else(box, choice, target, half, is_yours):
     repo = started(box, is_yours=is_yours)
     repo.edit("claude-1", "f", "line 15\n", "changed\n")

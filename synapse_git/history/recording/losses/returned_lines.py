@@ -175,7 +175,10 @@ class Returns:
         # A pass may see the file between a stash and its pop, and the stash entry no longer.
         if is_repair and entry.call and entry.call == draft.cause.call and not self.reduced[stored.id].status:
             self._put_aside.append(stored)
-        if put_back and entry.ownership and entry.base == draft.reading.base_key and not draft.cause.exact:
+        is_same_version = put_back and entry.base == draft.reading.base_key and not draft.cause.exact
+        # The stashed hunks give a removal back to its writer, also where a formatter has crossed it.
+        is_own_stash = bool(entry.stashed) and any(map(entry.writer.overlaps, entry.owners))
+        if is_same_version and entry.ownership and not is_own_stash:
             # Equal lines of several writers, such as brackets, cannot be told apart by their text.
             draft.owned = entry.ownership.with_text(draft.new.texts)
         else:
