@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.undo.turn_choice import ChosenTurns
@@ -28,6 +28,17 @@ def left(work: Work, request: Request, turns: ChosenTurns | None) -> Iterator[Le
         if owners and (not turns or file.path in in_turns):
             doubt = in_turns.get(file.path) or min(owners).doubt
             yield Left(file.path, "doubtful", names_of(owners), detail=explain_doubt(doubt, person))
+
+
+def in_the_way(obstacles: Sequence[Left], staying: Sequence[Left]) -> list[Left]:
+    """All that ``--with-doubtful`` would take, if one of those changes stops the undo. The refusal lists them."""
+    doubtful = [place for place in staying if place.why == "doubtful"]
+    builders: set[str] = set()
+    for obstacle in obstacles:
+        builders.update(obstacle.writers)
+    if any(builders.intersection(place.writers) for place in doubtful):
+        return doubtful
+    return []
 
 
 def _doubts_in(work: Work, turns: ChosenTurns) -> dict[str, str]:

@@ -110,6 +110,15 @@ def called(context: Context, name: str) -> str:
     return texts.said(name)
 
 
+def all_called(context: Context, names: Sequence[str]) -> str:
+    """Several writers in a sentence. ``claude-1 or you`` covers both candidates, so they are not named again."""
+    covered = set()
+    for name in names:
+        if name.endswith(f" or {YOU}"):
+            covered.update(name.split(" or "))
+    return " and ".join(called(context, name) for name in names if name not in covered)
+
+
 def acting_agent(context: Context) -> str:
     """The coding agent that runs this command, '' for the person. ``--agent`` does not change it."""
     if not agent_names.by_agent(context.env):

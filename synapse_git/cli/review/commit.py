@@ -212,7 +212,7 @@ def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str]) -> None:
 
 
 def _called(context: Context, writers: Writers) -> str:
-    return " and ".join(work_access.called(context, name) for name in names_of(writers))
+    return work_access.all_called(context, names_of(writers))
 
 
 def _failure(outcome: Outcome) -> BaseException:

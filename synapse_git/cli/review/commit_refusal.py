@@ -28,7 +28,7 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
     own = " and ".join(map(texts.said, request.writers))
     if isinstance(work, TurnWork):
         own = " and ".join(f"turn {number}" for number in sorted(work.numbers))
-    others = " and ".join(work_access.called(context, name) for name in names_of(plan.others))
+    others = work_access.all_called(context, names_of(plan.others))
     places = [f"{tie.place}: {tie.detail}" for tie in plan.ties[:_SHOWN]]
     if len(plan.ties) > _SHOWN:
         places.append(texts.count(len(plan.ties) - _SHOWN, "more place"))
@@ -127,7 +127,7 @@ def _together(context: Context, work: Work, request: Request, plan: Plan, call: 
     needed = prerequisites.find(work, request, plan)
     partners = sorted({change.writer for change in needed}.difference(request.writers))
     shared = work_access.with_both_names(work, {change.path for change in needed})
-    whose = " and ".join(work_access.called(context, name) for name in partners)
+    whose = work_access.all_called(context, partners)
     taken = f"all changes by {whose} in {output.listed(shared)}"
     words = call.of([*partners, *request.writers]).words
     rest = [part.file for part in plan.parts if part.file.path not in shared]

@@ -118,7 +118,7 @@ def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence
             "This diff lacks the corrections, and `synapse-git commit` includes them"
         )
     for tie in ties[:_SHOWN_TIES]:
-        whose = " and ".join(work_access.called(context, name) for name in names_of(tie.left_out))
+        whose = work_access.all_called(context, names_of(tie.left_out))
         output.message(
             f"note: this diff cannot stand alone. In {tie.place} it builds on changes by {whose}: {tie.detail}"
         )

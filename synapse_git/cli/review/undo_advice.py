@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.changes.work.checkout_work import Work, by, matches
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
@@ -30,13 +30,11 @@ class UndoAdvice(NamedTuple):
         """The caller's command for another turn."""
         return self.typed._replace(words=self._undo_words(self.writer, "--turn", str(number)))
 
-    def for_doubtful(self, places: Sequence[Row], turns: Sequence[int], *, is_refused: bool) -> list[str]:
+    def for_doubtful(self, places: Sequence[Row], turns: Sequence[int]) -> list[str]:
         """How to see and take the doubtful changes that were left. The turn has its number: ``--last`` moves on."""
         paths = self._files(places)
         options = [*_turn_options(turns), "--with-doubtful"]
         command = self._undo_in(paths, self.writer, *options)
-        if self.has_ranges and is_refused:
-            command = str(self.typed._replace(words=self._undo_words(self.writer, *options)))
         if work_access.acting_agent(self.context):
             return [f"Leave those as they are. The user can undo them too: {command}"]
         if "--committed" in self.typed.words:
@@ -67,9 +65,11 @@ class UndoAdvice(NamedTuple):
         ways = []
         if tied:
             ways.append(self._by_hand(turns))
+        if doubtful := [place for place in left if place["why"] == "doubtful"]:
+            ways.append(self._with_doubtful(left, doubtful, turns))
         if is_part and any(self.writer in place["writers"] and not place["turns"] for place in tied):
             ways.append("Or also choose the changes at those places.")
-        builders = sorted({name for place in tied for name in place["writers"]} - {self.writer})
+        builders = sorted(_writers(tied) - _writers(doubtful) - {self.writer})
         if builders and not work_access.acting_agent(self.context):
             ways.append(self._builders_first(tied, builders, is_turn=bool(turns)))
         tied_to_turns = [place for place in tied if place.get("turns")]
@@ -85,6 +85,25 @@ class UndoAdvice(NamedTuple):
             forced = self.typed.adding("--force")
             ways.append(f"To undo it anyway, which may break or remove the other changes at those places: {forced}")
         return ways
+
+    def _with_doubtful(self, left: Sequence[Row], doubtful: Sequence[Row], turns: Sequence[int]) -> str:
+        """The undo together with the doubtful changes in its way. Files that have only other such changes stay."""
+        options = [*_turn_options(turns), "--with-doubtful"]
+        needed = set(self._files([place for place in left if place["why"] != "doubtful"]))
+        for file in self.work.files(self.pathspecs):
+            if any(map(by(self.writer), file.owners)):
+                needed.add(file.path)
+        taken = self._files(doubtful)
+        command = str(self.typed._replace(words=self._undo_words(self.writer, *options)))
+        # Committed changes have no owners, so their files are not known here.
+        can_name_files = not self.has_ranges and "--committed" not in self.typed.words
+        if can_name_files and not needed.issuperset(taken):
+            taken = sorted(needed.intersection(taken))
+            command = self._undo_in(sorted(needed), self.writer, *options)
+        files = output.listed(taken)
+        if work_access.acting_agent(self.context):
+            return f"The user can undo it together with the changes in {files} that may be theirs: {command}"
+        return f"To undo it together with the changes in {files} that may be yours: {command}"
 
     def _by_hand(self, turns: Sequence[int]) -> str:
         diff = self.typed._replace(words=["diff", self.writer])
@@ -138,6 +157,10 @@ class UndoAdvice(NamedTuple):
             if option in self.typed.words:
                 words.append(option)
         return words
+
+
+def _writers(places: Sequence[Row]) -> set[str]:
+    return {name for place in places for name in place["writers"]}
 
 
 def _turn_options(turns: Sequence[int]) -> list[str]:

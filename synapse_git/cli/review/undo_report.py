@@ -62,8 +62,9 @@ def lines(context: Context, work: Work, writer: str, answer: Mapping[str, Any], 
 def _next_steps(answer: Mapping[str, Any], advice: UndoAdvice) -> list[str]:
     left, turns, is_refused = answer["left"], answer.get("turns") or (), bool(answer.get("refused"))
     report = []
-    if doubtful := [place for place in left if place["why"] == "doubtful"]:
-        report += advice.for_doubtful(doubtful, turns, is_refused=is_refused)
+    doubtful = [place for place in left if place["why"] == "doubtful"]
+    if doubtful and not is_refused:
+        report += advice.for_doubtful(doubtful, turns)
     if adopted := [place for place in left if place["why"] == "inherited"]:
         report.append(advice.for_adopted(adopted, turns))
     if is_refused:
@@ -121,8 +122,14 @@ def _result(context: Context, writer: str, file: Row) -> str:
     if file.get("committed"):
         return "undone, as an uncommitted change"
     names = file.get("writers") or ()
-    staying = [_changes_of(context, others)] if (others := [name for name in names if name != writer]) else []
-    staying += [_changes_of(context, [writer], "other changes")] if writer in names else []
+    doubtful = [name for name in names if name.endswith(f" or {YOU}")]
+    others = [name for name in names if name != writer and name not in doubtful]
+    staying = [_changes_of(context, others)] if others else []
+    staying += [_changes_of(context, [writer], "other changes")] if writer in names and writer not in doubtful else []
+    if doubtful and work_access.acting_agent(context):
+        staying.append("changes that may be the user's")
+    elif doubtful:
+        staying.append("changes that may be yours")
     return f"undone; {' and '.join(staying) or 'other changes'} stay"
 
 
@@ -133,8 +140,6 @@ def _changes_of(context: Context, names: Sequence[str], what: str = "changes") -
 
 
 def _possessive(name: str) -> str:
-    if name.endswith(f" or {YOU}"):
-        return "the doubtful"
     return "your" if name == YOU else f"{name}'s"
 
 
@@ -144,8 +149,8 @@ def _why(context: Context, work: Work, writer: str, place: Row) -> str:
         path = texts.shell(repo_paths.from_wire(place["path"]))
         return f"it is a submodule. To reset it: {git} submodule update -- {path}"
     later = [f"turn {number}" for number in place.get("turns", ())]
-    names = [work_access.called(context, name) for name in place["writers"] if not (later and name == writer)]
-    others = " and ".join([*later, *names]) or "somebody"
+    names = [name for name in place["writers"] if not (later and name == writer)]
+    others = work_access.all_called(context, [*later, *names]) or "somebody"
     detail = texts.said(place["detail"], most=None)
     tied = f"an edit by {others} here depends on what would be undone"
     if others == YOU:

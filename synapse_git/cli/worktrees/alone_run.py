@@ -90,10 +90,10 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
         for part in layer.parts:
             if (others := part.file.others(chosen)) and part.file.divisible_lines is None:
                 path = repo_paths.show(layer.content.prefix + part.file.path)
-                whose = " and ".join(work_access.called(context, name) for name in names_of(others))
+                whose = work_access.all_called(context, names_of(others))
                 yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
         for tie in commit_plan.missing(layer.work, names):
-            whose = " and ".join(work_access.called(context, name) for name in names_of(tie.left_out))
+            whose = work_access.all_called(context, names_of(tie.left_out))
             both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *names_of(tie.left_out)))
             place = tie._replace(path=layer.content.prefix + tie.path).place
             yield (

@@ -99,7 +99,7 @@ def _command(context: Context, request: Request, at: str) -> str:
 
 def _refusal(context: Context, obstacles: Sequence[Obstacle], fix: str) -> Refused:
     def why(obstacle: Obstacle) -> str:
-        others = " and ".join(work_access.called(context, name) for name in obstacle.others)
+        others = work_access.all_called(context, obstacle.others)
         tied = f"the changes cannot be separated from those of {others}: " if others else ""
         line = f":{obstacle.line}" if obstacle.line else ""
         return f"{repo_paths.show(obstacle.path)}{line}: {tied}{obstacle.detail}"

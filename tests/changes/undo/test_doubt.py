@@ -87,6 +87,14 @@ def test_your_correction_of_the_agents_line_stops_the_undo(box, clone, choice):
     assert box.synapse("undo", choice).code == 1 and "compute(2)" in read(clone, "long")
 
 
+@pytest.mark.parametrize(("choice", "elsewhere"), [("--last", SAVE), ("claude-1", "true")])
+def test_a_refusal_offers_to_take_the_change_in_its_way(box, clone, choice, elsewhere):
+    play(clone, save=f"perl -pi -e 's/compute.1/compute(2/' long; {elsewhere}")
+    guide = read(clone, "docs/guide.md")
+    clone.sh(re.search(r"synapse-git undo .*--with-doubtful.*", box.synapse("undo", choice).text)[0])
+    assert clone.sh("git diff long") == "" and read(clone, "docs/guide.md") == guide
+
+
 def test_a_save_in_the_file_that_the_same_call_edits_is_left(box, clone):
     edit = "perl -pi -e 's/^line 30$|FEATURE/AGENT2/' long"
     play(clone, f"{edit} && go build", f"{edit}; echo MINE >>long")
