@@ -14,7 +14,7 @@ from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import EXECUTABLE, FileWork, Work, by, matches, names_of
 from synapse_git.history.lines import line_owners, line_refactorings
 from synapse_git.history.lines.line_matching import without_end
-from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
+from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writers
 
 
 class WriterInFile(NamedTuple):
@@ -29,6 +29,7 @@ class Request(NamedTuple):
 
     ``takes_whole_files``: a file that is one piece may go in with all that the others did to it.
     ``included``: others' changes that go in too, to try out what the commit needs.
+    ``without_corrections``: a line that the person has rewritten goes in with its earlier text.
     """
 
     writers: Sequence[str]
@@ -36,6 +37,7 @@ class Request(NamedTuple):
     force: bool = False
     takes_whole_files: bool = False
     included: Sequence[WriterInFile] = ()
+    without_corrections: bool = False
 
 
 class Plan(NamedTuple):
@@ -70,7 +72,7 @@ def plan(work: Work, request: Request) -> Plan:
     for file in file_cuts.relevant(files, asked):
         if cut := _cut(work, file, chosen_in.get(file.path, chosen), asked.get(file.path)):
             cuts.append(cut)
-            ties += _outdated_lines(cut) if file.path in asked else ()
+            ties += _outdated_lines(cut, request) if file.path in asked else ()
     ties = [*divide(work, cuts), *ties]
     allowed = dict.fromkeys(DOUBTS, request.force) | {"one_piece": request.takes_whole_files}
     return Plan(parts, [tie for tie in ties if tie.left_out and not allowed.get(tie.reason)], cuts)
@@ -126,13 +128,15 @@ def _of_whole_file(part: Part, chosen: Chosen) -> Iterator[Tie]:
         yield tie
 
 
-def _outdated_lines(cut: Cut) -> Sequence[Tie]:
+def _outdated_lines(cut: Cut, request: Request) -> Sequence[Tie]:
     """A line that another writer has rewritten may have been a secret or a bug, so its text is not committed."""
     lines = cut.lines
     existing = {without_end(line.text) for line in lines if not (line.added_by and line.removed_by)}
     refactored = set(line_refactorings.replaced(lines))
     for index in cut.result.indexes:
         line = lines[index]
+        if request.without_corrections and all(YOU in writer.candidates for writer in line.removed_by):
+            continue
         if without_end(line.text) not in existing and index not in refactored:
             detail = "the line was rewritten, and its earlier text is not in the file any more"
             return [Tie(cut.path, cut.line_number(index), "outdated", line.added_by, line.removed_by, detail)]

@@ -8,6 +8,7 @@ import stat
 from collections.abc import Callable, Collection, Iterable, Sequence
 from fnmatch import fnmatchcase
 from functools import cache, cached_property
+from itertools import groupby
 from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
@@ -87,6 +88,25 @@ class Blob(NamedTuple):
 
     mode: int
     content: bytes | None
+
+
+class TakenDoubt(NamedTuple):
+    """A file's doubtful changes count as those of ``agent``. ``only_adjacent``: only where they touch its own."""
+
+    agent: str
+    only_adjacent: bool
+
+    def applied_to(self, ownership: Ownership) -> Ownership:
+        taken = ownership.relabelled(lambda writer: _taken(writer, [self.agent]) if writer.is_doubtful else writer)
+        if not self.only_adjacent or ownership.runs is None or taken.runs is None:
+            return taken
+        runs: list[Run] = []
+        for _, group in groupby(ownership.runs, lambda run: bool(run.added_by or run.removed_by)):
+            block = tuple(group)
+            if any(map(by(self.agent), Ownership(block).owners)):
+                block = taken.runs[len(runs) : len(runs) + len(block)]
+            runs += block
+        return replace(ownership, runs=tuple(runs))
 
 
 class Counts(NamedTuple):
@@ -260,6 +280,7 @@ class Work:
         self.tree = tree
         self._takers: dict[str, Sequence[str]] = {}
         self._takes_doubtful = True
+        self.taken_doubts: dict[str, TakenDoubt] = {}
         self.corrected_agents: Chosen | None = None
         self.corrected_paths: set[str] = set()
 
@@ -381,10 +402,12 @@ class Work:
 
     def _as_taken(self, path: str, state: FileState) -> FileState:
         state = self._relabelled(path, state)
+        if doubt := self.taken_doubts.get(path):
+            state = replace(state, ownership=doubt.applied_to(state.ownership))
         if self.corrected_agents is None:
             return state
         ownership = state.ownership.with_corrections_given_to(self.corrected_agents)
-        if ownership != state.ownership:
+        if state.ownership.has_corrections_of(self.corrected_agents):
             self.corrected_paths.add(path)
         return replace(state, ownership=ownership)
 

@@ -10,7 +10,7 @@ import click
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused, UsageError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.changes.commit import committing
+from synapse_git.changes.commit import committing, tied_doubts
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit.committing import Invocation, Outcome, Overtaken, Part
 from synapse_git.changes.dividing import unchecked
@@ -57,6 +57,7 @@ _SHOWN = 10
 @click.option(
     "--force", is_flag=True, help="Commit even if a definition would be missing, or no parser can check the result."
 )
+@click.option("--no-corrections", is_flag=True, help="Leave out the user's corrections of the agent's lines.")
 @click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
 @click.option("-q", "--quiet", is_flag=True, help="Leave out Git's summary of the commit.")
 @click.option("-s", "--signoff", is_flag=True, help="Add a Signed-off-by trailer.")
@@ -70,6 +71,7 @@ def commit(
     writers: tuple[str, ...],
     turns: tuple[int, ...],
     force: bool,
+    no_corrections: bool,
     **flags: bool,
 ) -> None:
     """Commit one writer's changes, and leave the rest uncommitted.
@@ -77,7 +79,7 @@ def commit(
     It runs `git commit`, so hooks, signing and filters work as usual. New files are included, staged or not.
     Others' staged changes stay staged. An agent may commit its own changes, what an ended session has left, and the
     changes of an idle agent in a file where one of the two has rewritten lines of the other. An agent's commit
-    includes the user's corrections of its lines.
+    includes the user's corrections of its lines, unless it adds --no-corrections.
 
     \b
       synapse-git commit -m "Add login"                         # your own
@@ -94,6 +96,8 @@ def commit(
     options += switches
     if force:
         switches.append("--force")
+    if no_corrections:
+        switches.append("--no-corrections")
     if context.agent_option:
         switches += ["--agent", context.agent_option]
     message = message_options(messages, file, context.directory)
@@ -108,19 +112,24 @@ def commit(
             if turns or not _is_joined(context, work, writer, writers, pathspecs):
                 work_access.check_own(context, work, writer, call.line, call.of([]))
         names = [*writers] or [own_writer(context, work)]
-        request = commit_plan.Request(names, pathspecs, force=force)
+        request = commit_plan.Request(names, pathspecs, force=force, without_corrections=no_corrections)
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
-        work_access.take_corrections(context, work, names)
+        if not no_corrections:
+            work_access.take_corrections(context, work, names)
         if not turns:
-            work.take_uncertain(names, pathspecs)
+            work.take_uncertain(names, pathspecs, with_doubtful=not no_corrections)
             commit_left_overs.adopt_needed(context, work, request)
         invocation = Invocation(options, env, edits, context.json)
         plan, outcome = _commit(context, work, request, invocation, call)
         if not outcome.commit:
             raise _failure(outcome)
-        _report(context, work, names, plan, outcome)
-        by_name = None if turns else call.without_message().line  # an uncertain line is in no turn
+        if context.json:
+            output.structure(_document(work, names, plan, outcome))
+        else:
+            _report(context, work, names, plan, outcome)
+        # An uncertain line is in no turn, and may be a correction.
+        by_name = None if turns or no_corrections else call.without_message().line
         work_access.mention_uncertain(context, work, names, pathspecs, by_name)
         work_access.mention_submodules(work, names, pathspecs, call.line)
         commit_left_overs.mention(context, work, (), call.without_message())
@@ -179,7 +188,7 @@ def _plan(context: Context, work: Work, request: commit_plan.Request, call: Comm
     # The person may commit a file that is one piece with all that the others did to it.
     takes_whole_files = not work_access.acting_agent(context) and not isinstance(work, TurnWork)
     asked = request._replace(takes_whole_files=takes_whole_files)
-    plan = commit_plan.plan(work, asked)
+    plan = tied_doubts.plan(work, asked)
     if isinstance(work, TurnWork) and not plan.ties:
         _check_whole_turns(work, pathspecs)
     if not plan.parts:
@@ -231,28 +240,36 @@ def _refused(detail: str, fix: str) -> Refused:
     return Refused(output.problem("", detail) | {"fix": fix})
 
 
+def _document(work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: Outcome) -> dict[str, object]:
+    planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
+    chosen = by(*names)
+    files = [
+        {
+            "path": repo_paths.to_wire(part.file.path),
+            "partial": part.partial,
+            "others": names_of(part.file.others(chosen)),
+            **({"touched_up_by": names_of(writers)} if (writers := _touched_up_by(part, chosen)) else {}),
+        }
+        for part in planned
+    ]
+    unstaged = [{"path": repo_paths.to_wire(path), "blob": blob} for path, blob in outcome.unstaged]
+    extra: dict[str, object] = {"unstaged": unstaged} if unstaged else {}
+    if corrected := _corrected(work, plan):
+        extra["corrected"] = repo_paths.paths_to_wire(corrected)
+    if work.taken_doubts:
+        extra["doubtful"] = repo_paths.paths_to_wire(sorted(work.taken_doubts))
+    if unchecked_paths:
+        extra["unchecked"] = repo_paths.paths_to_wire(unchecked_paths)
+    return {"commit": outcome.commit, "writers": names, "files": files} | extra
+
+
+def _corrected(work: Work, plan: commit_plan.Plan) -> list[str]:
+    return [part.file.path for part in plan.parts if part.file.path in work.corrected_paths]
+
+
 def _report(context: Context, work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: Outcome) -> None:
     planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
     chosen = by(*names)
-    corrected = [part.file.path for part in planned if part.file.path in work.corrected_paths]
-    if context.json:
-        files = [
-            {
-                "path": repo_paths.to_wire(part.file.path),
-                "partial": part.partial,
-                "others": names_of(part.file.others(chosen)),
-                **({"touched_up_by": names_of(writers)} if (writers := _touched_up_by(part, chosen)) else {}),
-            }
-            for part in planned
-        ]
-        unstaged = [{"path": repo_paths.to_wire(path), "blob": blob} for path, blob in outcome.unstaged]
-        extra: dict[str, object] = {"unstaged": unstaged} if unstaged else {}
-        if corrected:
-            extra["corrected"] = repo_paths.paths_to_wire(corrected)
-        if unchecked_paths:
-            extra["unchecked"] = repo_paths.paths_to_wire(unchecked_paths)
-        output.structure({"commit": outcome.commit, "writers": names, "files": files} | extra)
-        return
     notes = []
     for part in planned:
         path, others = repo_paths.show(part.file.path), part.file.others(chosen)
@@ -266,10 +283,14 @@ def _report(context: Context, work: Work, names: Sequence[str], plan: commit_pla
     if touched_up:
         whose = _called(context, NOBODY.union(*touched_up.values()))
         more.append(f"Lines in {output.listed([*touched_up])} were committed with renames or formatting by {whose}.")
-    if corrected:
+    if corrected := _corrected(work, plan):
         more.append(
             f"The commit includes the user's corrections and additions within this work: {output.listed(corrected)}."
         )
+    if work.taken_doubts:
+        whose = "the user's" if work_access.acting_agent(context) else "yours"
+        paths = output.listed(sorted(work.taken_doubts), most=_SHOWN)
+        more.append(f"The commit includes changes that are tied to this work, and may be {whose}: {paths}.")
     if unchecked_paths:
         more.append(f"note: {unchecked.note(unchecked_paths)}")
     if any(part.partial for part in planned):

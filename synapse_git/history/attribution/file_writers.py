@@ -12,16 +12,16 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
-from synapse_git.history.attribution import evidence, manifests
+from synapse_git.history.attribution import evidence, generated_names, manifests
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Suspect
-from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, Scope, WritingStep
+from synapse_git.history.attribution.writing_steps import JobRole, Kind, Purpose, Reach, Scope, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Cause, Writer, Writers
 
 # The reason of a call of an edit tool.
 EDIT = "an edit"
 # File systems stamp files with a clock that is a little behind.
 CLOCK_STEP_S = 0.02
-# A background job is the writer for this long after its start, and after each edit of its agent.
+# A background job may be the writer for this long after its start, and after each edit of its agent.
 JOB_WINDOW_S = 10.0
 # And for this long before its end is noticed, which takes up to two seconds.
 _JOB_END_S = 3.0
@@ -74,7 +74,10 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Job(NamedTuple):
-    """What ``call`` has left running. ``windows``: when it may react; ``ended``: when its end was noticed, else 0."""
+    """What ``call`` has left running. ``ended``: when its end was noticed, else 0.
+
+    ``windows``: its start, and then the times of its agent's latest edits, to which it may react.
+    """
 
     call: Call
     windows: tuple[float, ...]
@@ -91,7 +94,14 @@ class Job(NamedTuple):
         if not changed.worktree.is_in(self.call.scope) and not (changed.destructive and self.call.may_stray):
             return False
         as_it_ends = bool(self.ended) and at > self.ended - _JOB_END_S
-        return as_it_ends or any(start - CLOCK_STEP_S <= at <= start + JOB_WINDOW_S for start in self.windows)
+        return as_it_ends or _is_in_window(at, self.windows)
+
+    def follows_edit(self, at: float) -> bool:
+        return _is_in_window(at, self.windows[1:])
+
+
+def _is_in_window(at: float, starts: Iterable[float]) -> bool:
+    return any(start - CLOCK_STEP_S <= at <= start + JOB_WINDOW_S for start in starts)
 
 
 class Changed(NamedTuple):
@@ -120,7 +130,11 @@ class Changed(NamedTuple):
         was_typed = not all(owner.is_probable for owner in self.owners)
         if self.ignored or not (self.tracked or was_typed):
             return False
-        return not manifests.is_written_by_installers(os.path.relpath(self.path, self.worktree.root or "/"))
+        return not manifests.is_written_by_installers(self.relative_path)
+
+    @property
+    def relative_path(self) -> str:
+        return os.path.relpath(self.path, self.worktree.root or "/")
 
 
 class Inquiry:
@@ -181,13 +195,36 @@ class Inquiry:
             return self._by_calls(finding)
         if running := [job for job in self._jobs if job.wrote(self._changed)]:
             agents = tuple(sorted({job.call.agent for job in running}))
-            doubt = self._doubt([suspect for job in running for suspect in self._suspects_in_job(job)])
+            doubts = [self._doubt_about_job(job) for job in running]
+            doubt = doubts[0] if all(doubts) else ""
             return Cause(Writer(agents, "background", doubt=doubt), reason=running[0].call.reason)
         return Cause()
 
     def _party(self, finding: Finding) -> tuple[tuple[str, ...], bool]:
         """Equal for the findings that give the same writer."""
         return finding.agents, bool(self._doubt_about(finding))
+
+    def _doubt_about_job(self, job: Job) -> str:
+        """The job's name, unless it is meant to write the file. The person goes on working beside a server."""
+        changed = self._changed
+        if changed.ignored or generated_names.is_generated(changed.relative_path):
+            return ""
+        suspects = list(self._suspects_in_job(job))
+        if servers := [suspect for suspect in suspects if suspect.step.role is JobRole.SERVER]:
+            suspects = servers  # in `npm install && npm run dev`, only the server goes on
+        elif suspects and not job.follows_edit(changed.at):
+            return self._doubt(suspects)  # at its start and end, it counts as a command
+        if any(map(self._is_writing_job, suspects)):
+            return ""
+        # A job that an earlier release has stored may have no name.
+        return (suspects[-1].step.name if suspects else "") or "a background job"
+
+    def _is_writing_job(self, suspect: Suspect) -> bool:
+        step = suspect.step
+        if step.purpose in (Purpose.CHECKS_OUT, Purpose.COMMITS):
+            return self._is_meant_to_write(suspect)
+        is_its_output = suspect.standing is Evidence.TARGET or step.reach is Reach.INSTALLED
+        return is_its_output or step.role is JobRole.GENERATOR
 
     def _suspects_in_job(self, job: Job) -> Iterator[Suspect]:
         call = job.call

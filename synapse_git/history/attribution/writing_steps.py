@@ -50,6 +50,15 @@ class Purpose(StrEnum):
     COMMITS = "commits"
 
 
+class JobRole(StrEnum):
+    """What a command's words say that it does if it goes on running in the background."""
+
+    UNKNOWN = "unknown"
+    SERVER = "server"
+    # A formatter counts as one too.
+    GENERATOR = "generator"
+
+
 class Scope(msgspec.Struct, frozen=True, omit_defaults=True):
     """``roots``: the top directories of the worktrees in which something runs, or of which it names a directory.
 
@@ -81,6 +90,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     scope: Scope | None = None
     purpose: Purpose = Purpose.WRITES
     name: str = ""
+    role: JobRole = JobRole.UNKNOWN
 
     def has_target(self, path: str, within: str = "") -> bool:
         """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""

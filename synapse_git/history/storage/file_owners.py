@@ -253,6 +253,11 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
             at += 0 if run.texts else run.count
         return Owned(lines, self.whole)
 
+    def has_corrections_of(self, chosen: Chosen) -> bool:
+        """Has the person corrected lines of the chosen agents? A doubtful change has the mark too, and is none."""
+        marked = (run for run in self.runs or () if any(map(chosen, run.corrects)))
+        return any(PERSON in run.added_by | run.removed_by for run in marked)
+
     def with_corrections_given_to(self, chosen: Chosen) -> Ownership:
         """As if the chosen agents had made the person's corrections of their lines."""
         if self.runs is None:

@@ -146,6 +146,14 @@ def test_commit_takes_it_only_by_name(clone):
     assert clone.sh("git show --format= --name-only") == "docs/guide.md\n"
 
 
+@pytest.mark.parametrize("options", ["", "--turn 1"])
+def test_commit_takes_and_names_only_what_is_tied_to_the_agents_lines(clone, options):
+    play(clone, save=f"perl -pi -e 's/compute.1/compute(2/' long; echo MINE >>long; {SAVE}")
+    said = clone.agent.run(f"synapse-git commit -m fix {options}").result.text
+    assert "may be the user's: long" in said and "correction" not in said
+    assert "compute(2)" in clone.sh("git show") and "MINE" not in clone.sh("git show")
+
+
 def test_a_sweep_commits_it_unasked_and_names_it(clone):
     play(clone)
     assert "docs/guide.md that may be the user's edits" in clone.agent.run("git commit -qam fix").result.text

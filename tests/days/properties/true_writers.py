@@ -192,7 +192,12 @@ def check_exact(day: Day, what: str, worktree: Worktree, request: Request, chang
         day.exempt(Exemption.TAKEN_ALONG, len(changes & optional - needed - allowed))
         allowed |= optional | needed
         required |= needed
+    announced = said.partition("tied to this work, and may be")[2].partition("\n")[0]
     for change in sorted(changes - allowed):
+        is_named = any(printed.names(announced, path) for path in paths_of(day, worktree, [change]))
+        if is_named and change[1:] in day.facts.doubtable:
+            day.exempt(Exemption.DOUBT)
+            continue
         if _is_a_copy(day, worktree, request, change):
             day.exempt(Exemption.COPY)
             continue

@@ -17,7 +17,7 @@ from synapse_hub.checkouts.reset_reverts import ResetReverts
 from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.checks import Action, Problem, ProposedChange, by_policy
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.git import refusal_text, running_commit
+from synapse_hub.guard.git import committed_corrections, refusal_text, running_commit
 from synapse_hub.guard.git.refusal_text import Refused
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules import advice, commit_lookups, stakes
@@ -98,7 +98,8 @@ class ChangeChecks:
             kinds = {owner.kind for file in work.files for owner in file.owners}
             has_swept_left_overs = "inherited" in kinds and not author.picks_writers
             has_persons_work = bool(doubtful) or "person" in kinds or has_swept_left_overs
-            scene.authorship.expect_commit(here, has_persons_work=has_persons_work)
+            corrections = committed_corrections.describe(scene, here, work, env)
+            scene.authorship.expect_commit(here, has_persons_work=has_persons_work, corrections=corrections)
         named = [file.path for file in work.files if file.named and PERSON in file.owners and not file.shared]
         if named and not author.picks_writers:
             remarks.append(f"This commit includes the user's edits in {stakes.paths(named)}.")

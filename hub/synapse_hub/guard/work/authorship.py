@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
+from synapse_git.base.bounded import trim
 from synapse_git.history.storage import makers
 from synapse_git.history.storage.makers import Kind, Maker
 from synapse_git.repo import refs
@@ -16,6 +17,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories
+
+_MAX_REPORTS = 1000
 
 
 class Made(NamedTuple):
@@ -40,9 +43,18 @@ class Authorship:
         self._sessions = sessions
         # By git dir: HEAD when an agent began to commit the person's work. Hooks do not learn the commit's id.
         self._mixed_on: dict[str, str] = {}
+        # By git dir and HEAD: the person's lines in the expected commit. By session: the sentences not yet shown.
+        self._corrections: dict[tuple[str, str], str] = {}
+        self._reports: dict[str, list[str]] = {}
 
-    def expect_commit(self, here: Checkout, *, has_persons_work: bool) -> None:
-        """An agent's commit has passed its check."""
+    def take_reports(self, session: str) -> list[str]:
+        """For the person, once: which of their lines have gone into the session's commits."""
+        return self._reports.pop(session, [])
+
+    def expect_commit(self, here: Checkout, *, has_persons_work: bool, corrections: str) -> None:
+        """An agent's commit has passed its check. ``corrections``: from `committed_corrections.describe`."""
+        self._corrections[here.git_dir, refs.head(here.git_dir)] = corrections
+        trim(self._corrections, _MAX_REPORTS)
         if has_persons_work:
             self._mixed_on[here.git_dir] = refs.head(here.git_dir)
         else:
@@ -53,6 +65,11 @@ class Authorship:
         has_persons_work = self._mixed_on.get(here.git_dir) == old_head
         maker = Maker(agent, self._sessions.id_of(agent), time.time(), name, has_persons_work)
         makers.record(self._histories.of(here).store, "commit", commit, maker)
+        parent = old_head if old_head.strip("0") else ""  # the reflog has zeros before the first commit
+        corrections = self._corrections.pop((here.git_dir, parent), "")
+        if agent and corrections:
+            self._reports.setdefault(top(agent), []).append(f"Commit {commit[:8]} includes {corrections}.")
+            trim(self._reports, _MAX_REPORTS)
 
     def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str) -> None:
         maker = Maker(agent, self._sessions.id_of(agent), time.time())

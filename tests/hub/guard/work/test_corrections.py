@@ -58,6 +58,15 @@ def test_a_correction_is_kept_and_committed_without_the_other_lines(box, agent, 
     assert [row["writer"] for row in box.synapse("diff", "--json").json()["writers"]] == ["you"]
 
 
+@pytest.mark.parametrize("how", ["reworded", "inserted"])
+def test_corrections_can_be_left_out(box, agent, how):
+    save(box, NOTE + BASE + CORRECTED[how])
+    prompt(agent)
+    agent.run("synapse-git commit -m cut --no-corrections")
+    assert committed(box) == BASE + FUNCTION
+    assert (box.cwd / "cut.py").read_text() == NOTE + BASE + CORRECTED[how]
+
+
 def test_a_deleted_line_is_not_listed_but_can_be_recovered(box, agent):
     save(box, NOTE + BASE + CORRECTED["deleted"])
     assert "has removed lines of yours in cut.py (at line 7)" in prompt(agent)

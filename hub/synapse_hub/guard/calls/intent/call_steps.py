@@ -36,6 +36,7 @@ _LITERAL_WRITERS = ("", "echo", "cat", "tee")
 _READS_ANOTHER_FILE = re.compile(r"[;{}/\d$\n] ?[rR] ")  # sed's commands
 _PATCHED_FILE = re.compile(r"^(?:---|\+\+\+|(?:rename|copy) (?:from|to)) (?:[ab]/)?([^\t\r\n]+)", re.MULTILINE)
 _PATCH_CHECKS = frozenset({"--check", "--stat", "--numstat", "--dry-run", "--cached"})
+_CHECKING_STEP = WritingStep(Kind.PROGRAM, Reach.UNTRACKED, purpose=Purpose.RUNS)
 
 
 class _TooLong(Exception):
@@ -80,14 +81,19 @@ class _StepReader:
             raise _TooLong
         processed = _processed_texts(commands)
         for command in writing:
-            if any(change.path for change in command.changes):
-                yield self._placed(self._of_known_targets(command, processed), command)
-            match programs.writes_besides(command):
-                case "anything":
-                    yield from self._of_program(command)
-                case "untracked":
-                    scope = self._around.scope(command, _operands(command))
-                    yield replace(_checking_step(command), scope=scope)
+            name, role = purposes.name_of(command), purposes.role_of(command, _script_file(command))
+            for step in self._of_command(command, processed):
+                yield replace(step, name=name, role=role)
+
+    def _of_command(self, command: Command, processed: set[str]) -> Iterator[WritingStep]:
+        if any(change.path for change in command.changes):
+            yield self._placed(self._of_known_targets(command, processed), command)
+        match programs.writes_besides(command):
+            case "anything":
+                yield from self._of_program(command)
+            case "untracked":
+                scope = self._around.scope(command, _operands(command))
+                yield replace(_CHECKING_STEP, scope=scope)
 
     def _placed(
         self, step: WritingStep, command: Command, paths: Sequence[str] = (), *, finds_files: bool = False
@@ -148,7 +154,7 @@ class _StepReader:
         if is_inline and script_text.only_prints(script):
             return
         if (is_inline or _is_scratch_file(command)) and script_text.is_probe(script):
-            yield self._placed(_checking_step(command), command)
+            yield self._placed(_CHECKING_STEP, command)
             return
         given = [word for word in _arguments(command) if word != script]
         code = script_text.code_of(script)
@@ -196,14 +202,10 @@ class _StepReader:
         return words.hashed(words.split(text.encode(errors="replace")))
 
 
-def _checking_step(command: Command) -> WritingStep:
-    return WritingStep(Kind.PROGRAM, Reach.UNTRACKED, purpose=Purpose.RUNS, name=purposes.name_of(command))
-
-
 def _program_step(command: Command) -> WritingStep:
     is_unread_script = _runs_scripts(command) and _script_file(command) and not _is_task_runner(command)
     purpose = Purpose.WRITES if is_unread_script else purposes.of(command)
-    return WritingStep(Kind.PROGRAM, Reach.UNKNOWN, purpose=purpose, name=purposes.name_of(command))
+    return WritingStep(Kind.PROGRAM, Reach.UNKNOWN, purpose=purpose)
 
 
 def _runs_scripts(command: Command) -> bool:

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 from synapse_git.base import texts
 from synapse_git.history.attribution import words
-from synapse_git.history.attribution.writing_steps import Purpose
-from synapse_hub.guard.shell import programs
+from synapse_git.history.attribution.writing_steps import JobRole, Purpose
+from synapse_hub.guard.shell import installers, programs
 from synapse_hub.guard.shell.command import Command, joined
 
 _WRITING_WORDS = (b"gen", b"fmt", b"format", b"fix", b"write", b"update", b"migrate")
@@ -18,6 +18,9 @@ _FORMATTER = re.compile(
     r"\w+fmt|autoflake|autopep8|black|csharpier|docformatter|dos2unix|gofumpt|goimports|isort|lefthook|lint-staged"
     r"|perltidy|phpcbf|pint|pre[-_]commit|prek|prettier|pyupgrade|spotless:?[aA]pply|stylua|swiftformat|unix2dos|yapf"
 )
+# For background jobs only whole words count: `fixture_server.py` fixes nothing.
+_GENERATOR_WORD = re.compile(rb"(re|code|type)?gen(erate|erator)?|fmt|format(ter)?|fix|write|update|migrate")
+_SERVER_WORD = re.compile(rb"dev|start|watch|preview|(run)?server?|vite|nodemon|storybook|uvicorn|gunicorn|flask")
 # These have Git write the files.
 _GIT_FRONT_ENDS = ("git", "gh", "glab", "gt", "jj")
 # These of Git's verbs write a text that Git has not stored.
@@ -43,6 +46,29 @@ def of(command: Command) -> Purpose:
     if programs.is_fixing_checker(command) or any(map(_says_it_writes, _telling_words(command))):
         return Purpose.WRITES
     return Purpose.RUNS
+
+
+def role_of(command: Command, script: str) -> JobRole:
+    """``script``: the file that it runs, or ''."""
+    if command.program in _GIT_FRONT_ENDS or installers.is_install(command):
+        return JobRole.UNKNOWN  # their operands are branches and packages, such as `dev` and `vite`
+    telling = [os.path.basename(script), *_telling_words(command)]
+    names = [word for word in telling if not word.startswith("-")]
+    if any(map(_says_it_generates, names)):
+        return JobRole.GENERATOR
+    if any(map(_SERVER_WORD.fullmatch, words.split(" ".join(names).encode(errors="replace")))):
+        return JobRole.SERVER
+    # Options count last: `webpack serve --write-to-disk` is a server.
+    if programs.is_fixing_checker(command) or any(map(_says_it_generates, telling)):
+        return JobRole.GENERATOR
+    return JobRole.UNKNOWN
+
+
+def _says_it_generates(name: str) -> bool:
+    parts = words.split(name.encode(errors="replace"))
+    if parts[-1:] == [b"check"]:
+        return False
+    return bool(_FORMATTER.fullmatch(name)) or any(map(_GENERATOR_WORD.fullmatch, parts))
 
 
 def name_of(command: Command) -> str:

@@ -59,6 +59,15 @@ class News:
                 prompts.record(self._guard.work.checkout(run.home).recorder, run.home, run.agent)
 
     def for_person(self, run: HookRun, dialect: Dialect) -> list[str]:
+        """The lines that this hook shows to the person."""
+        event = run.event
+        lines = self._other_branch(run, dialect)
+        is_due = event.moment in (Moment.AFTER, Moment.TURN_END)
+        if is_due and not (event.subagent or event.interrupted or event.may_drop_answer):
+            lines += self._guard.authorship.take_reports(run.agent)
+        return [f"synapse-git: {line}" for line in lines]
+
+    def _other_branch(self, run: HookRun, dialect: Dialect) -> list[str]:
         """The line about a turn that ends on another branch.
 
         A program that shows no text of hooks gets it after the switch, so that its agent can pass it on.
@@ -70,7 +79,7 @@ class News:
             is_due = event.moment is Moment.AFTER and bool(_SWITCH.search(event.command))
         with suppress(CheckoutError):
             if is_due and (line := moved_edits.other_branch(self._guard, run)):
-                return [f"synapse-git: {line}"]
+                return [line]
         return []
 
     def collect(self, run: HookRun, dialect: Dialect) -> list[str]:

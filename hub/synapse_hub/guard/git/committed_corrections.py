@@ -1,0 +1,83 @@
+"""Tell the person which of their lines an agent commits unasked. The lines may hold secrets, so none is quoted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.work import separation
+from synapse_git.changes.work.checkout_work import FileWork, Work
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import index_entries
+from synapse_hub.guard.rules.facts import PERSON, Commit
+from synapse_hub.guard.rules.scene import Scene
+
+_MAX_FILES = 20
+_MAX_RANGES = 10
+
+
+def describe(scene: Scene, here: Checkout, commit: Commit, env: Mapping[str, str]) -> str:
+    """Such as ``your corrections at a.py:2,7-9``, or ''. ``env`` names the commit's index. Raises: CheckoutError."""
+    paths = [file.path for file in commit.files if file.doubtful or PERSON in file.owners]
+    if not paths:
+        return ""
+    work = Work.of(scene.work.checkout(here).recorder)
+    corrected: dict[str, list[int]] = {}
+    doubtful: dict[str, list[int]] = {file.path: [] for file in commit.files if file.doubtful}
+    for path, entry in index_entries.read(here.root, paths, env).items():
+        for number, line in _staged_lines(work, work.file(path), entry.id):
+            if line.corrects and any(not writer.agents for writer in line.added_by):
+                corrected.setdefault(path, []).append(number)
+            elif path in doubtful and any(writer.is_doubtful for writer in line.added_by):
+                doubtful[path].append(number)
+    parts = []
+    if corrected:
+        parts.append(f"your corrections at {_places(corrected)}")
+    if doubtful:
+        parts.append(f"changes that may be yours at {_places(doubtful)}")
+    return ", and ".join(parts)
+
+
+def _staged_lines(work: Work, file: FileWork | None, blob: str) -> Iterator[tuple[int, Line]]:
+    """The recorded lines that ``blob`` has, each with its number there."""
+    if file is None or not file.owned.lines:
+        return
+    content = work.tree.objects.read(blob, HISTORY_MAX_FILE_BYTES) or b""
+    first = 1
+    for span in separation.align(file.owned.lines, line_matching.split(content)):
+        yield from enumerate(span.present, first)
+        # A partial commit may give a line another comma or line end.
+        missing = {line.text.rstrip(b",\r\n"): line for line in span.missing}
+        for number, text in enumerate(span.unknown, first + len(span.present)):
+            if line := missing.get(text.rstrip(b",\r\n")):
+                yield number, line
+        first += len(span.present) + len(span.unknown)
+
+
+def _places(numbers: Mapping[str, Sequence[int]]) -> str:
+    places = []
+    for path in sorted(numbers):
+        place = repo_paths.show(path)
+        if numbers[path]:
+            place += f":{_ranges(numbers[path])}"
+        places.append(place)
+    return texts.few(places, _MAX_FILES)
+
+
+def _ranges(numbers: Sequence[int]) -> str:
+    """Ascending numbers as ``2,7-9``."""
+    ranges: list[str] = []
+    first = previous = -1
+    for number in numbers:
+        if number == previous + 1:
+            ranges[-1] = f"{first}-{number}"
+        else:
+            first = number
+            ranges.append(str(number))
+        previous = number
+    if len(ranges) > _MAX_RANGES:
+        ranges[_MAX_RANGES:] = ["…"]
+    return ",".join(ranges)

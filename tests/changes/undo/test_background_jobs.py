@@ -1,0 +1,74 @@
+"""What changes beside an agent's server may be yours. What its generator writes is its own."""
+
+import subprocess
+from contextlib import contextmanager
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.waiting import until_files_are_newer
+
+TRACKED = ["app.js", "style.css", "package.json", "yarn.lock", "routeTree.gen.ts", "table.js"]
+
+
+@pytest.fixture
+def agent(box, repo):
+    for path in TRACKED:
+        box.write(path, "\n")
+    for script in ("app.py", "generate.py"):
+        box.write(script, "import sys\nopen(sys.argv[0] + '.log', 'w').write('style.css')\n")
+    box.write(".gitignore", ".env\n")
+    box.write(".env", "SECRET=first\n")
+    box.done("sh", "-ec", "git add .; git commit -qm app")
+    return SimulatedAgent.started(box)
+
+
+@contextmanager
+def turn_beside(box, agent, command):
+    agent.event("UserPromptSubmit", prompt="change it")
+    with agent.calling("Bash", command=command, run_in_background=True):
+        job = subprocess.Popen(["sh", "-c", "read _"], cwd=box.cwd, stdin=subprocess.PIPE)
+    with job:
+        until_files_are_newer(box)
+        yield
+        agent.event("Stop")
+
+
+def finish(box, agent, action):
+    """Returns the paths that still differ from HEAD."""
+    agent.event("UserPromptSubmit", prompt="finish")
+    agent.run(f"synapse-git {action}")
+    return {row[3:] for row in box.done("git", "status", "--porcelain", "-uall").splitlines()}
+
+
+@pytest.mark.parametrize(
+    ("command", "action"),
+    [
+        ("npm run dev", "commit -m app"),
+        ("python3 app.py", "undo --turn 1"),
+        ("npm install && npm run generate && npm run dev", "undo --turn 1"),
+    ],
+)
+def test_your_files_stay_beside_a_server(box, agent, command, action):
+    yours = {"style.css", "package.json", "yarn.lock", "cache/new.js"}
+    with turn_beside(box, agent, command):
+        agent.write("app.js", "run();\n")
+        for path in (*yours, ".env"):
+            box.write(path, "mine\n")
+    assert finish(box, agent, action) == yours
+    assert (box.cwd / ".env").read_text() == "mine\n"
+
+
+def test_a_file_that_you_create_as_the_server_starts_stays(box, agent):
+    with turn_beside(box, agent, "npm run dev"):
+        box.write("plan.md", "mine\n")
+    assert finish(box, agent, "undo --turn 1") == {"plan.md"}
+
+
+@pytest.mark.parametrize("action", ["commit -m app", "undo --turn 1"])
+@pytest.mark.parametrize(("command", "table"), [("vite", "routeTree.gen.ts"), ("python3 generate.py", "table.js")])
+def test_generated_files_go_with_the_agents_edit(box, agent, command, table, action):
+    with turn_beside(box, agent, command):
+        agent.write("about.js", "export const About = 1;\n")
+        box.write(table, 'import { About } from "./about";\nexport const routes = [About];\n')
+    assert finish(box, agent, action) == set()
