@@ -122,6 +122,7 @@ def read(program: str, event: str, raw: str) -> Outcome:
         return Outcome()
     if program in OPENCODE:  # its plugin throws the reason, or adds to what the model reads
         return Outcome(Decision.DENY, raw) if event == "before" else Outcome(told=raw)
+    shown = msgspec.json.decode(raw).get("systemMessage", "")
     match msgspec.json.decode(raw, type=_shape(program, event, raw)):
         case (
             ClaudeBefore(hook_specific_output=ClaudeDenial() as objection)
@@ -136,11 +137,11 @@ def read(program: str, event: str, raw: str) -> Outcome:
             | ClaudeNoteBefore(hook_specific_output=note)
             | (CursorTold() | CopilotTold() as note)
         ):
-            return Outcome(told=note.additional_context)
+            return Outcome(told=note.additional_context, shown=shown)
         case CursorBefore(permission="allow"):
             return Outcome()
     assert set(msgspec.json.decode(raw)) <= {"systemMessage"}
-    return Outcome()
+    return Outcome(shown=shown)
 
 
 def _shape(program: str, event: str, raw: str) -> type[_Exact]:

@@ -20,6 +20,7 @@ class Outcome:
     """``reason``: why a hook asks or denies; ``told``: what else the hooks say to the agent.
 
     ``confirmed``: the person has said yes; ``result``: what the tool gave; ``payload``: what the first hook got.
+    ``shown``: what the hooks show to the person.
     """
 
     decision: Decision = Decision.ALLOW
@@ -28,6 +29,7 @@ class Outcome:
     confirmed: bool = False
     result: Any = None
     payload: dict[str, Any] = field(default_factory=dict, repr=False)
+    shown: str = field(default="", compare=False)
 
     def __bool__(self) -> bool:
         raise TypeError("say which part of the outcome is meant, such as `ok` or `refusal`")
@@ -63,7 +65,8 @@ class Outcome:
     def followed_by(self, later: Outcome) -> Outcome:
         """With the answer of another hook. The first objection counts."""
         first = later if self.decision is Decision.ALLOW else self
-        return replace(self, decision=first.decision, reason=first.reason, told=_lines(self.told, later.told))
+        told, shown = _lines(self.told, later.told), _lines(self.shown, later.shown)
+        return replace(self, decision=first.decision, reason=first.reason, told=told, shown=shown)
 
 
 def _lines(*texts: str) -> str:

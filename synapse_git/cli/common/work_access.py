@@ -265,6 +265,8 @@ def mention_uncertain(
         if is_doubtful and not with_doubtful:
             continue
         way = f"To see them: {for_files(context, work, ['diff', name], paths)}"
+        if is_doubtful and acting_agent(context):
+            way = f"Leave them, unless your own command wrote them or the user asks. {way}"
         if typed:
             way += f"    To take them, name the files: {for_files(context, work, typed.words, paths)}"
         if not (is_doubtful and acting_agent(context)):

@@ -62,9 +62,17 @@ def test_a_correction_is_kept_and_committed_without_the_other_lines(box, agent, 
 def test_corrections_can_be_left_out(box, agent, how):
     save(box, NOTE + BASE + CORRECTED[how])
     prompt(agent)
-    agent.run("synapse-git commit -m cut --no-corrections")
+    assert not agent.run("synapse-git commit -m cut --no-corrections").shown
     assert committed(box) == BASE + FUNCTION
     assert (box.cwd / "cut.py").read_text() == NOTE + BASE + CORRECTED[how]
+
+
+@pytest.mark.parametrize(("command", "line"), [("synapse-git commit -m cut", 7), ("git commit -m cut cut.py", 8)])
+def test_the_user_is_shown_once_where_the_commit_has_corrections(box, agent, command, line):
+    save(box, NOTE + BASE + CORRECTED["reworded"])
+    prompt(agent)
+    assert agent.run(command, yes=True).shown.endswith(f"includes your corrections at cut.py:{line}.")
+    assert not agent.event("Stop").shown
 
 
 def test_a_deleted_line_is_not_listed_but_can_be_recovered(box, agent):
