@@ -114,6 +114,8 @@ def plan(work: Work, request: Request) -> Plan:
         cuts = [*_cuts(proposal, began), *_bystanders(work, proposal, strip, began)]
         ties = [tie for tie in divide(work, cuts) if tie.reason not in DOUBTS or not request.ignores_names]
         proposal.obstacles += [_obstacle(work, tie, turns) for tie in ties]
+    if not (request.force or request.lists_changes):
+        proposal.obstacles += doubts.in_the_way(proposal.obstacles, proposal.left)
     steps = [_with_places(step, proposal) for step in proposal.steps.values()]
     changes = proposal.chosen if proposal.is_narrowed or request.lists_changes else []
     return Plan(

@@ -17,7 +17,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import filters
-from synapse_git.changes.work import json_commas, renames, separation
+from synapse_git.changes.work import json_commas, renames, replaced_lines, separation
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Chosen, Writer, Writers, sessions_of
@@ -282,6 +282,7 @@ class Work:
         self._takes_doubtful = True
         self.taken_doubts: dict[str, TakenDoubt] = {}
         self.corrected_agents: Chosen | None = None
+        self._uncorrected_agents: Chosen | None = None
         self.corrected_paths: set[str] = set()
 
     @classmethod
@@ -312,6 +313,10 @@ class Work:
         `corrected_paths` collects the files in which that has made a difference, as they are read.
         """
         self.corrected_agents = chosen
+
+    def leave_corrections(self, chosen: Chosen) -> None:
+        """Count the lines that the person has replaced among the chosen agents' changes again. Nothing is stored."""
+        self._uncorrected_agents = chosen
 
     def uncertain(self, names: Sequence[str], pathspecs: Collection[str] = ()) -> dict[str, list[str]]:
         """The paths with changes that `by` leaves out although they may be theirs, by uncertain writer."""
@@ -401,6 +406,10 @@ class Work:
         ]
 
     def _as_taken(self, path: str, state: FileState) -> FileState:
+        if self._uncorrected_agents:
+            entries = self.store.entries_of(self.worktree, path)
+            ownership = replaced_lines.added_to(state, self._uncorrected_agents, self.store, entries)
+            state = replace(state, ownership=ownership)
         state = self._relabelled(path, state)
         if doubt := self.taken_doubts.get(path):
             state = replace(state, ownership=doubt.applied_to(state.ownership))

@@ -92,12 +92,8 @@ def commit(
     options += [f"--file={file if file == '-' else os.path.join(context.directory, file)}"] if file else []
     env = {**context.env, **({"SYNAPSE_AGENT": context.agent_option} if context.agent_option else {})}
     edits = not options
-    switches = [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
-    options += switches
-    if force:
-        switches.append("--force")
-    if no_corrections:
-        switches.append("--no-corrections")
+    options += _switches(**flags)
+    switches = _switches(**flags, force=force, no_corrections=no_corrections)
     if context.agent_option:
         switches += ["--agent", context.agent_option]
     message = message_options(messages, file, context.directory)
@@ -113,6 +109,8 @@ def commit(
                 work_access.check_own(context, work, writer, call.line, call.of([]))
         names = [*writers] or [own_writer(context, work)]
         request = commit_plan.Request(names, pathspecs, force=force, without_corrections=no_corrections)
+        if no_corrections:
+            work.leave_corrections(by(*names))
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
         if not no_corrections:
@@ -133,6 +131,10 @@ def commit(
         work_access.mention_uncertain(context, work, names, pathspecs, by_name)
         work_access.mention_submodules(work, names, pathspecs, call.line)
         commit_left_overs.mention(context, work, (), call.without_message())
+
+
+def _switches(**flags: bool) -> list[str]:
+    return [f"--{name.replace('_', '-')}" for name, given in flags.items() if given]
 
 
 def _only_agent(names: Sequence[str]) -> str:

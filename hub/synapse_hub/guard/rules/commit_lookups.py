@@ -198,6 +198,8 @@ def _staged_owners(
     staged = dict(owners)
     recorder = scene.work.checkout(here).recorder
     work = Work.of(recorder)
+    uncorrected = Work.of(recorder)
+    uncorrected.leave_corrections(lambda writer: _is_own(scene, writer))
     entries = index_entries.read(here.root, mixed, env)
     for path in mixed:
         file = work.file(path)
@@ -205,6 +207,9 @@ def _staged_owners(
             mode, blob = entries[path]
             content = recorder.tree.objects.read(blob, HISTORY_MAX_FILE_BYTES)
             staged[path] = file.others_in(mode, content, lambda writer: _is_own(scene, writer))
+            # With `--no-corrections`, lines of the agent are staged that the file no longer has.
+            if staged[path] and (earlier := uncorrected.file(path)) and earlier.state != file.state:
+                staged[path] &= earlier.others_in(mode, content, lambda writer: _is_own(scene, writer))
         elif file and not file.mode:  # a deletion is its writer's alone
             staged[path] = file.owners
     return staged

@@ -58,11 +58,13 @@ def test_a_correction_is_kept_and_committed_without_the_other_lines(box, agent, 
     assert [row["writer"] for row in box.synapse("diff", "--json").json()["writers"]] == ["you"]
 
 
-@pytest.mark.parametrize("how", ["reworded", "inserted"])
-def test_corrections_can_be_left_out(box, agent, how):
+@pytest.mark.parametrize(
+    ("how", "options"), [("reworded", ""), ("inserted", ""), ("replaced", ""), ("replaced", "--turn 1")]
+)
+def test_corrections_can_be_left_out(box, agent, how, options):
     save(box, NOTE + BASE + CORRECTED[how])
     prompt(agent)
-    assert not agent.run("synapse-git commit -m cut --no-corrections").shown
+    assert not agent.run(f"synapse-git commit -m cut --no-corrections {options}").shown
     assert committed(box) == BASE + FUNCTION
     assert (box.cwd / "cut.py").read_text() == NOTE + BASE + CORRECTED[how]
 

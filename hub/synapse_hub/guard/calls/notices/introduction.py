@@ -20,7 +20,7 @@ _COMMANDS = (
     "For when the user asks: `diff` shows that; `turns` lists your turns; "
     "`undo --turn N [--committed] [-- PATH[:LINE]]` takes one back and keeps everything else; "
     "`recover [PATH]` restores lost edits and files; "
-    "`commit -m TEXT [--turn N]` commits only your lines, with the user's edits within them."
+    "`commit -m TEXT [--turn N] [--no-corrections]` commits only your lines, with the user's edits within them."
 )
 
 
