@@ -49,6 +49,7 @@ RELEASES = (
     "782bbb8",
     "0980f65",
     "4f08a2e",
+    "65604d2",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
