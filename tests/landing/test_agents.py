@@ -11,6 +11,7 @@ from synapse_hub.guard.shell.parser import read
 from tests.faults.scale import variants
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.waiting import until
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -295,3 +296,20 @@ def test_an_agent_prepares_its_own_worktree_but_not_one_in_which_another_works(p
         failed = agent.run("synapse-git land", check=False).text
         assert ("synapse-git prepare" in failed, "itself is red" in failed) == (True, False)
         agent.run("synapse-git prepare && synapse-git land")
+
+
+def test_a_notice_does_not_advise_a_merge_after_land_has_advised_a_rebase(project):
+    project.commit("echo 'def total(): pass' >prices.py")
+    project.tests("test ! -e cart.py")
+    with session(project, project.branch("cart")) as agent:
+        agent.run("echo 'from prices import total; total()' >cart.py && git add cart.py && git commit -qm cart")
+        project.commit("echo 'def amount(): pass' >prices.py")
+        assert project.outcome("cart")["reason"] == "tests"
+        heard = []
+
+        def has_heard_of_the_break():
+            heard.append(agent.run("true").text)
+            return "will break" in heard[-1]
+
+        until(has_heard_of_the_break)
+    assert "git rebase main" in str(heard) and "git merge" not in str(heard)

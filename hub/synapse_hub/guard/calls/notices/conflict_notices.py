@@ -14,12 +14,15 @@ from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire, show
+from synapse_git.landing.model import state as landing_state
 from synapse_git.merging import break_wording, wording
 from synapse_git.merging.conflict import Break, Clash, Conflict, Party
+from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.sessions.registry import top
 from synapse_hub.service.conflict_watch import ConflictWatch
 
 _KEY = "conflict "
@@ -97,7 +100,7 @@ class ConflictNotices:
                 news.append(_narrowed(found, files, breaks))
                 keys += [prefix + _key(found, item) for item in own]
         if news:
-            self._notices.say(agent, self._text(agent, directory, news), keys[:_MAX_KEYS])
+            self._notices.say(agent, self._text(agent, here, directory, news), keys[:_MAX_KEYS])
         return True
 
     def _is_own(self, agent: str, here: Checkout, item: Clash | Break) -> bool:
@@ -112,7 +115,7 @@ class ConflictNotices:
         entries = recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)
         return any(stored.entry.writer.may_be(agent) and not stored.entry.moved for stored in entries)
 
-    def _text(self, agent: str, directory: str, conflicts: Sequence[Conflict]) -> str:
+    def _text(self, agent: str, here: Checkout, directory: str, conflicts: Sequence[Conflict]) -> str:
         """Those that the agent can do something about come first."""
         conflicts = sorted(conflicts, key=lambda found: not (found.breaks or _to_act_on(found)))
         subject = f"Your work in {show(directory)}" if directory else "Your work"
@@ -122,7 +125,17 @@ class ConflictNotices:
             lines += [f"  {line}" for line in wording.how_to_look(found, directory)]
         if len(conflicts) > _MAX_SIDES:
             lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
-        return "\n".join([*lines, *_advice(conflicts[:_MAX_SIDES], directory)])
+        lines += _advice(conflicts[:_MAX_SIDES], directory, landing_failed=self._landing_failed(agent, here))
+        return "\n".join(lines)
+
+    def _landing_failed(self, agent: str, here: Checkout) -> bool:
+        """Has the present commit failed to land during this agent's session?"""
+        session = self._guard.sessions.get(top(agent))
+        if session is None:
+            return False
+        head = refs.head(here.git_dir)
+        failures = landing_state.read(here).failures.values()
+        return any(failure.commit == head and failure.at > session.began for failure in failures)
 
     def _other_side(self, agent: str, theirs: Party) -> str:
         """With its agents, by the names under which `send` reaches them."""
@@ -204,9 +217,12 @@ def _to_act_on(found: Conflict) -> list[Clash]:
     return [clash for clash in found.certain if not _leaves_it_to_them(found, clash)]
 
 
-def _advice(conflicts: Sequence[Conflict], directory: str) -> list[str]:
+def _advice(conflicts: Sequence[Conflict], directory: str, *, landing_failed: bool) -> list[str]:
     sentences = []
     for found in conflicts:
+        if landing_failed and found.theirs.is_base:  # `land` has chosen between a rebase and a merge
+            sentences.append("Update the branch as the failed landing has advised, and resolve this there.")
+            continue
         sentences += [_for_break(found, one, directory) for one in found.breaks if not one.ours_first]
         if found.with_driver and not found.certain:
             sentences.append("Go on, and tell the user that it may conflict.")
