@@ -7,6 +7,7 @@ deliver an earlier event after the marker's, so calls that discard or commit sca
 from __future__ import annotations
 
 import itertools
+import logging
 import os
 import sys
 import threading
@@ -88,6 +89,7 @@ class MarkerEvents:
     def _run(self) -> None:
         import watchfiles
 
+        logging.getLogger("watchfiles").setLevel(logging.WARNING)  # or it logs every batch
         while True:
             self._stop.clear()
             if self._closed.is_set():

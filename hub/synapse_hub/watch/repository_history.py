@@ -79,18 +79,21 @@ class RepositoryHistory:
         The checkouts in ``named`` must succeed. The others are given some time, and tell their problems in `status`.
         """
         every = self.discover()
-        slow = (one for one in every if one.root not in named and not one.is_live)
-        scans = [in_thread(partial(one.sync, thorough=thorough)) for one in slow]
+        # Scans and waits for a marker run side by side, or each worktree would delay every call.
+        running = {}
+        for other in every:
+            if other.root not in named and not other.syncs_at_once:
+                running[other.root] = in_thread(partial(other.sync, thorough=thorough and not other.is_live))
         deadline = time.monotonic() + min(_OTHERS_WAIT_S, git.time_left() / 2)
         for one in every:
             if one.root in named:
                 one.sync(named[one.root], thorough=thorough)
-            elif one.is_live:
+            elif one.root not in running:
                 with suppress(CheckoutError), git.deadline(max(deadline - time.monotonic(), 0.1)):
                     one.sync()
-        for scan in scans:
+        for sync in running.values():
             with suppress(CheckoutError, TimeoutError):
-                scan.result(max(deadline - time.monotonic(), 0.0))
+                sync.result(max(deadline - time.monotonic(), 0.0))
         self.follow_stash()
 
     def discover(self) -> list[WatchedCheckout]:

@@ -104,6 +104,11 @@ class WatchedCheckout:
         return self._events is not None and not (self._events.problem or self._needs_scan or self._shared_mount)
 
     @property
+    def syncs_at_once(self) -> bool:
+        """Does a sync need neither a scan nor a wait for a marker's event?"""
+        return self.is_live and self._events is not None and self._events.ordered
+
+    @property
     def problem(self) -> str:
         """Why changes are not seen as they happen, '' if they are."""
         if self._events and self._events.problem:
@@ -168,7 +173,7 @@ class WatchedCheckout:
 
     def sync_files(self, named: Collection[str] = (), *, also: Collection[str] = ()) -> None:
         """The same where only these files matter, such as for an edit. It scans only if they are many."""
-        if self.is_live and self._events and self._events.ordered:
+        if self.syncs_at_once:
             self.sync(named, also=also)
         elif self._shared_mount and self._events and not (self._events.problem or self._needs_scan):
             with self.locked():
