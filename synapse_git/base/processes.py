@@ -7,7 +7,9 @@ systems use psutil. Nothing here starts /bin/ps: on macOS it is setuid, and sand
 from __future__ import annotations
 
 import os
+import sys
 import time
+from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files
@@ -95,8 +97,11 @@ def has_terminal(pid: int) -> bool:
 
     try:
         process = psutil.Process(pid)
-        if _has_proc():  # psutil caches the list of terminals, and so misses those that were opened later
+        if _has_proc():
             return files.read(f"/proc/{pid}/stat", 4096).rpartition(b") ")[2].split()[4] != b"0"
+        # psutil 7.2 caches the list of terminals, and so misses those that were opened later.
+        with suppress(AttributeError, KeyError):
+            sys.modules["psutil._psposix"].get_terminal_map.cache_clear()
         return process.terminal() is not None
     except (psutil.Error, OSError, ValueError):
         return False

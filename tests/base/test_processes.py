@@ -79,3 +79,14 @@ def test_a_system_error_from_psutil_only_hides_the_command_line(without_proc, mo
     assert processes.look_up(os.getpid()).program == "a-long-program-name"
     assert not other_processes.hooks_are_running(os.getcwd(), str(tmp_path))
     assert other_processes.left_running(before, str(tmp_path), -1) == []
+
+
+def test_a_terminal_that_was_opened_after_the_first_look_up_is_found(without_proc):
+    processes.has_terminal(os.getpid())
+    master, terminal = os.openpty()
+    command = [sys.executable, "-c", "import os; os.login_tty(0); input()"]
+    with open(master, "rb"), open(terminal, "rb"), subprocess.Popen(command, stdin=terminal) as child:
+        try:
+            until(lambda: processes.has_terminal(child.pid))
+        finally:
+            child.kill()
