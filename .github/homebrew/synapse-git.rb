@@ -8,6 +8,7 @@ class SynapseGit < Formula
 
   depends_on "cryptography"
   depends_on "pygit2"
+  # Installed hooks name a file in libexec/lib/python3.13. With a later Python, keep that path as a link.
   depends_on "python@3.13"
 
   # The extension module of watchfiles is a dylib whose header has no room for the longer ID that Homebrew would write.

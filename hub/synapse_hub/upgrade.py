@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 import synapse_git
-from synapse_git.base import files, hub_process
+from synapse_git.base import files, homebrew, hub_process
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hub_client
 
@@ -22,6 +22,8 @@ _WITHOUT_RESTART = "0.1.0"
 _IMPORT_TIMEOUT_S = 30.0
 _IMPORT_RETRY_S = 10.0
 _REFRESH_TIMEOUT_S = 120.0
+_PYTHON = homebrew.stable_path(sys.executable)
+_LIBRARY_FILE = logging.__file__
 
 log = logging.getLogger("synapse_hub")
 
@@ -29,10 +31,13 @@ log = logging.getLogger("synapse_hub")
 def _fingerprint() -> str:
     """Changes with every installation, also of the same version; '' while there is none."""
     try:
-        found = os.stat(synapse_git.__file__)
+        found = os.stat(homebrew.stable_path(synapse_git.__file__))
     except OSError:
         return ""
-    return f"{found.st_ino} {found.st_size} {found.st_mtime_ns}"
+    stamp = f"{found.st_ino} {found.st_size} {found.st_mtime_ns}"
+    if not os.path.exists(_LIBRARY_FILE):  # Python was upgraded, so late imports would fail
+        return f"{stamp} without its library"
+    return stamp
 
 
 class Program:
@@ -51,7 +56,7 @@ class Program:
         if found in ("", self.fingerprint) or not settled or time.monotonic() < self._retry_at:
             return False
         self._retry_at = time.monotonic() + _IMPORT_RETRY_S
-        trial = [sys.executable, "-I", "-c", "import synapse_hub.__main__"]
+        trial = [_PYTHON, "-I", "-c", "import synapse_hub.__main__"]
         try:
             return not subprocess.run(trial, capture_output=True, timeout=_IMPORT_TIMEOUT_S, check=False).returncode
         except (OSError, subprocess.TimeoutExpired):
@@ -61,7 +66,7 @@ class Program:
 def restart() -> None:
     """Become the hub of the new installation. The PID stays, so systemd and launchd go on supervising it."""
     log.info("the program was replaced; restarting")
-    os.execv(sys.executable, [sys.executable, "-I", "-m", "synapse_hub", "run"])  # noqa: S606 - argv of our own
+    os.execv(_PYTHON, [_PYTHON, "-I", "-m", "synapse_hub", "run"])  # noqa: S606 - argv of our own
 
 
 def replace_older_parent(env: Mapping[str, str]) -> bool:
@@ -117,7 +122,7 @@ def _shared_hooks_are_gone() -> bool:
 
 def _refresh(directories: list[str]) -> bool:
     """Did it run to its end?"""
-    command = [sys.executable, "-I", "-m", "synapse_hooks.refresh", *directories]
+    command = [_PYTHON, "-I", "-m", "synapse_hooks.refresh", *directories]
     try:
         ended = subprocess.run(
             command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_REFRESH_TIMEOUT_S, check=False

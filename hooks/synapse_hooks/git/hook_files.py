@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from synapse_git import __version__
-from synapse_git.base import files, hub_process
+from synapse_git.base import files, homebrew, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.client import hook_protocol
 from synapse_git.repo import git
@@ -59,7 +59,8 @@ _ENDS = (re.compile(rb"\n# End of synapse-git's hook.*\n"), re.compile(rb'\n\tpu
 
 def own_installation(env: Mapping[str, str], release: str = __version__) -> Installation:
     pipes = hub_process.pipes_dir(hub_process.state_dir(env))
-    return Installation(pipes, interpreter(), _SOURCE + "/start_hub.py", git.program(env), release)
+    starter = homebrew.stable_path(_SOURCE + "/start_hub.py")
+    return Installation(pipes, interpreter(), starter, homebrew.stable_path(git.program(env)), release)
 
 
 def text(
@@ -96,8 +97,9 @@ def alone(folder: str) -> Iterator[None]:
 
 def interpreter() -> str:
     """What the hooks start: this interpreter, by the name that it always has, whatever it was called by now."""
-    usual = os.path.dirname(sys.executable) + "/python3"
-    return usual if os.path.exists(usual) and os.path.samefile(usual, sys.executable) else sys.executable
+    python = homebrew.stable_path(sys.executable)
+    usual = os.path.dirname(python) + "/python3"
+    return usual if os.path.exists(usual) and os.path.samefile(usual, python) else python
 
 
 def quoted(value: str) -> bytes:

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from synapse_git import __version__
 from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import AgentSession
-from synapse_git.base import texts
+from synapse_git.base import homebrew, texts
 from synapse_git.base.errors import EXIT_REFUSED, UsageError
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
@@ -45,7 +45,8 @@ def mcp(context: Context) -> None:
 
     def run(*words: str, checkout: str = "", answers: Collection[int] = (0,)) -> str:
         """What the command line says. Raises: ToolError, where its exit status is none of ``answers``."""
-        line = [sys.executable, "-I", "-m", "synapse_git", "-C", checkout or context.directory, *named, *words]
+        python = homebrew.stable_path(sys.executable)  # this server may outlive an upgrade
+        line = [python, "-I", "-m", "synapse_git", "-C", checkout or context.directory, *named, *words]
         ended = subprocess.run(line, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
         said = (ended.stdout + ended.stderr).strip()
         if ended.returncode not in answers:

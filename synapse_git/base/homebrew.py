@@ -1,0 +1,18 @@
+"""Paths that survive ``brew upgrade``."""
+
+from __future__ import annotations
+
+import os
+
+
+def stable_path(path: str) -> str:
+    """Turn ``Cellar/NAME/VERSION/…`` into ``opt/NAME/…``. Any other path stays as it is.
+
+    Python on macOS resolves that link when it starts, and an upgrade deletes the old version.
+    """
+    prefix, cellar, below = path.rpartition("/Cellar/")
+    if not cellar or below.count("/") < 2:
+        return path
+    formula, _version, rest = below.split("/", 2)
+    link = f"{prefix}/opt/{formula}"
+    return f"{link}/{rest}" if os.path.islink(link) else path
