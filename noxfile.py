@@ -50,6 +50,19 @@ def tests_on(session: nox.Session) -> None:
     session.run("python", "-m", "pytest", "-n", "2", "--all", *session.posargs)
 
 
+@nox.session(python=PYTHONS[0])
+def lowest(session: nox.Session) -> None:
+    """The suite, or what is named after ``--``, with the lowest versions that pyproject.toml allows."""
+    session.install("uv")
+    pins = f"{session.create_tmp()}/lowest.txt"
+    Path(pins).unlink(missing_ok=True)  # uv would keep the versions in it
+    options = ["--quiet", "--all-extras", "--resolution=lowest-direct", "--only-binary=:all:"]
+    session.run("uv", "pip", "compile", *options, "--output-file", pins, "pyproject.toml")
+    tools = nox.project.dependency_groups(PROJECT, "test")
+    session.run("uv", "pip", "install", "--constraint", pins, "-e", ".", *tools)
+    session.run("python", "-m", "pytest", *(session.posargs or ["-n", "2", "--all"]))
+
+
 @nox.session
 def lint(session: nox.Session) -> None:
     """The static checks of CI: ruff, mypy, import-linter and shellcheck."""

@@ -1,4 +1,4 @@
-# What is too slow for every push: the long fault suites, new simulated days, newer Git versions, and the real coding agents.
+# What is too slow for every push: the long fault suites, new simulated days, newer Git versions, the lowest dependencies, and the real coding agents.
 name: scheduled
 
 on:
@@ -17,14 +17,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        session: [faults, days, git-versions, agents]
+        session: [faults, days, git-versions, lowest, agents]
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests check out earlier releases
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: ${{ matrix.session == 'lowest' && '3.11' || '3.13' }}
           cache: pip
           cache-dependency-path: pyproject.toml
       - run: sudo .ci/system-packages

@@ -157,7 +157,8 @@ def _become(env: dict[str, str], directory: str, out: int, err: int) -> None:
     time.tzset()
     random.seed()
     home = env.get("HOME", "/")
-    pygit2.option(option.SET_HOMEDIR, home)
+    if hasattr(option, "SET_HOMEDIR"):  # the oldest pygit2 that we allow lacks it
+        pygit2.option(option.SET_HOMEDIR, home)
     pygit2.option(option.SET_SEARCH_PATH, level.GLOBAL, home)
     pygit2.option(option.SET_SEARCH_PATH, level.XDG, f"{env.get('XDG_CONFIG_HOME') or home + '/.config'}/git")
     with open(os.devnull, "rb") as nothing:
