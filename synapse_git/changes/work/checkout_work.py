@@ -18,7 +18,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.work import json_commas, renames, replaced_lines, separation
-from synapse_git.history.lines import line_matching
+from synapse_git.history.lines import line_matching, same_file
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Chosen, Writer, Writers, sessions_of
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
@@ -202,10 +202,10 @@ class FileWork:
             return None
 
         def share(origin: Origin) -> float:
-            return line_matching.kept_share(origin.head, renames.moved_texts(lines, origin.file.owners))
+            return same_file.likeness(origin.head, renames.moved_texts(lines, origin.file.owners))
 
         best = max(self._deleted(), key=share, default=None)
-        return best if best and share(best) >= line_matching.RENAME_SHARE and not self.is_filtered else None
+        return best if best and share(best) and not self.is_filtered else None
 
     @cached_property
     def _recorded(self) -> Owned:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_owners, same_file
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.writers import YOU, Cause
 from synapse_git.history.recording.checkout.reading import Reading
@@ -68,9 +68,8 @@ def _is_newly_deleted(reading: Reading) -> bool:
 def _most_similar(source: Draft, created: Sequence[Draft]) -> Draft | None:
     """None also if the file was split: `returned_lines` then follows each part."""
     old = source.old.texts or ()
-    shares = {one.path: line_matching.kept_share(old, one.new.texts or ()) for one in created[:_MAX_CANDIDATES]}
-    with_lines = [one for one in created if shares.get(one.path)]
-    if len(with_lines) == 1 and shares[with_lines[0].path] >= line_matching.RENAME_SHARE:
+    with_lines = [draft for draft in created[:_MAX_CANDIDATES] if same_file.has_part(old, draft.new.texts or ())]
+    if len(with_lines) == 1 and same_file.is_same(old, with_lines[0].new.texts or ()):
         return with_lines[0]
     return None
 
@@ -97,8 +96,7 @@ def _follow_new_head(drafts: Sequence[Draft]) -> None:
         if not (removals := line_owners.removed_hunks(lines)):
             continue
         for target in arrived[:_MAX_CANDIDATES]:
-            share = line_matching.kept_share(_in_head(lines), _in_head(target.owned.lines or ()))
-            if share >= line_matching.RENAME_SHARE:
+            if same_file.is_same(_in_head(lines), _in_head(target.owned.lines or ())):
                 target.returned += removals
                 # What is still removed under the new name is not lost.
                 _, removed = line_owners.fresh_change(target.owned.lines or ())

@@ -10,8 +10,7 @@ from itertools import chain, islice
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history.lines import line_matching
-from synapse_git.history.lines.line_matching import RENAME_SHARE, fingerprint, kept_share
+from synapse_git.history.lines import line_matching, same_file
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
@@ -65,18 +64,20 @@ class LaterNames:
         others = [*self._new_since(lost)] if lost.base else self._possible_old_names(lost, lost.stored.worktree)
         if not others:
             return []
-        own, committed = _fingerprints(lost.load() or b""), _fingerprints(self._committed(lost))
+        own, committed = line_matching.split(lost.load() or b""), line_matching.split(self._committed(lost))
 
         def likeness(path: str) -> float:
             other = self._lines(lost._replace(path=path).full)
-            return max(kept_share(own, other), kept_share(committed, other)) if lost.base else kept_share(other, own)
+            if not lost.base:  # the other file is the older one
+                return same_file.likeness(other, own)
+            return max(same_file.likeness(own, other), same_file.likeness(committed, other))
 
         shares = {path: likeness(path) for path in others}
-        alike = [path for path, share in shares.items() if share >= RENAME_SHARE]
+        alike = [path for path, share in shares.items() if share]
         return sorted(alike, key=lambda path: -shares[path])[:_MAX_SIMILAR]
 
     def _possible_old_names(self, lost: Version, worktree: int) -> list[str]:
-        """Those with the same file name come first."""
+        """List restored files that may be its old name, equal basenames first."""
         by_name = self._undeleted(worktree)
         paths = chain(by_name.get(os.path.basename(lost.path), ()), chain.from_iterable(by_name.values()))
         return [*islice(paths, _MAX_NEW_FILES)]
@@ -142,15 +143,11 @@ class LaterNames:
         return by_name
 
 
-def _fingerprints(content: bytes) -> set[bytes]:
-    return {*map(fingerprint, line_matching.split(content))}
-
-
-def _read_lines(full: str) -> set[bytes]:
+def _read_lines(full: str) -> list[bytes]:
     """As on disk, since what Git stores of a file in LFS says nothing about its lines."""
     with suppress(OSError):
-        return _fingerprints(files.read(full, HISTORY_MAX_FILE_BYTES))
-    return set()
+        return line_matching.split(files.read(full, HISTORY_MAX_FILE_BYTES))
+    return []
 
 
 def _is_gone(lost: Version) -> bool:

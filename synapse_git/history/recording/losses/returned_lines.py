@@ -13,7 +13,7 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_matching, line_owners, same_file
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import NOBODY, CallKind, Writer
@@ -220,7 +220,7 @@ class Returns:
             return
         in_head = [line.text for line in draft.owned.lines if not line.added_by]
         for stored, texts in self._stashed_and_gone:
-            if line_matching.kept_share(texts, in_head) >= line_matching.RENAME_SHARE:
+            if same_file.is_same(texts, in_head):
                 yield stored
 
     @cached_property
