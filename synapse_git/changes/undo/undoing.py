@@ -188,7 +188,8 @@ def _only_relabels(step: Step, file: FileWork | None) -> bool:
 
 def _result(work: Work, path: str) -> Result:
     full = work.tree.full(path)
-    if not os.path.islink(full) and not os.path.isfile(full):  # a directory may have come back in its place
+    is_file = os.path.islink(full) or os.path.isfile(full)  # a directory may have come back in its place
+    if not is_file or work.tree.is_alias(path):
         return "deleted"
     state = work.store.file(work.worktree, path)
     return "clean" if state is None else "restored" if state.ignored else "modified"
@@ -240,7 +241,7 @@ def _prepare(
 def _copy(work: Work, step: Step) -> tuple[Snapshot, Copy]:
     """What stands there, and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
-    standing = Snapshot() if work.tree.is_beyond_link(step.path) else replacing.snapshot(full)
+    standing = Snapshot() if work.tree.is_alias(step.path) else replacing.snapshot(full)
     # A turn may have left a file as HEAD has it, and the history keeps no copy of those.
     copy = state.copy if state else Copy(standing.mode, standing.size, standing.blob, time.time())
     if not work.is_as_recorded(step.path, state) or (_is_kept(copy) and copy.blob != standing.blob):

@@ -375,7 +375,7 @@ class Work:
         """Has nobody written the file since it had this state? Without a state there is nothing to compare."""
         if state is None or state.copy.mode == GITLINK:
             return True
-        if self.tree.is_beyond_link(path):
+        if self.tree.is_alias(path):
             return not state.copy.mode
         try:
             found = os.lstat(self.tree.full(path))

@@ -159,7 +159,7 @@ class Recorder:
         reader = Reader(self.tree, head, named, self.store.paths_with_removals(self.id) if is_scan else ())
         survival = Survival(self.tree, self.head, head)
         self._half_written.difference_update(paths)
-        states = {path: self.store.file(self.id, path) for path in paths}
+        states = {path: self.store.file(self.id, path) for path in reader.with_other_spellings(paths)}
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
         readings = self._without_emptied(readings, cause_of)
         if head == self.head:

@@ -13,6 +13,7 @@ from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recovery import env_files, lost_lines
 from synapse_git.history.recovery.later_names import LaterNames
 from synapse_git.history.storage import replacing, selection
@@ -54,6 +55,8 @@ class Reversals:
         """
         if not lost.is_kept:  # writing it fails, and says why
             return lost
+        if lost.was_undone and self._is_half_of_case_rename(lost):
+            return lost._replace(replaces="")
         lost = self.at_present_path(lost)
         try:
             standing = replacing.snapshot(lost.full)
@@ -73,6 +76,8 @@ class Reversals:
 
     def is_back(self, lost: Version) -> bool:
         """Does the file have all that the loss took, whatever else it has?"""
+        if self._is_half_of_case_rename(lost):
+            return not lost.copy.mode
         if lost.stands_at(lost.full):
             return True
         with suppress(CheckoutError):
@@ -80,6 +85,13 @@ class Reversals:
             result = None if lost.is_as_left() else self.of(lost)
             return result is not None and result.stands_at(lost.full)
         return False
+
+    def _is_half_of_case_rename(self, lost: Version) -> bool:
+        """Did the loss create or delete this path, which now only leads to a file in another letter case?"""
+        if not (self._objects and lost.left) or (lost.copy.mode and lost.left.mode):
+            return False
+        tree = WorkingTree(lost.root, checkout.at(lost.root), self._objects)
+        return tree.exists() and tree.ignores_case() and tree.spelled(lost.path) != lost.path
 
     def _merged(self, lost: Version, now: bytes) -> bytes | None:
         before = lost.load()

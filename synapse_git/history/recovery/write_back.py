@@ -35,7 +35,8 @@ def write_back(store: Store, root: str, version: Version, replacer: Replacer | N
     _check_way(root, version.path)
     try:
         standing = snapshot(full)
-        if version.replaces not in (None, standing.blob):
+        # The same recovery may just have deleted the file under another letter case.
+        if standing.mode and version.replaces not in (None, standing.blob):
             raise Changed
         kept_at = _keep(store, root, version.path, full, standing) if standing.mode else 0.0
         if version.copy.mode:

@@ -93,7 +93,12 @@ class Reader:
         self._selection = tree.selection()
         self._plain: dict[str, bool] = {"": True}
         self._private: dict[str, tuple[int, ...]] = {}
+        self._letter_case = tree.letter_case(head) if tree.ignores_case() else None
         self.common_dir = tree.common_dir
+
+    def with_other_spellings(self, paths: Collection[str]) -> Collection[str]:
+        """Both halves of a rename in letter case have to be read in one pass."""
+        return self._letter_case.with_other_spellings(paths) if self._letter_case else paths
 
     def read(
         self, states: Mapping[str, FileState | None], ignored: Collection[str] | None, amend: Callable[[Reading], None]
@@ -123,6 +128,8 @@ class Reader:
             found = None
         except PermissionError:  # nothing is known of it, so nothing is recorded
             return Reading(path, None, None, 0.0)
+        if found and self._letter_case and self._letter_case.spelled(path) != path:
+            found = None
         if found and stat.S_ISDIR(found.st_mode):
             return self._directory(Reading(path, old, base, time.time()))
         if found is None or not (stat.S_ISREG(found.st_mode) or stat.S_ISLNK(found.st_mode)):

@@ -5,16 +5,16 @@ from __future__ import annotations
 import os
 import re
 import stat
-import unicodedata
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from synapse_git.base import files, repo_paths
+from synapse_git.history.recording.checkout.letter_case import LetterCase
 from synapse_git.history.storage import own_directories
 from synapse_git.history.storage.blobs import Blobs
-from synapse_git.repo import checkout, git, git_config, refs, uncommitted
+from synapse_git.repo import checkout, git, git_config, refs, settings, uncommitted
 from synapse_git.repo.git_objects import GitObjects
 
 if TYPE_CHECKING:
@@ -57,6 +57,16 @@ class WorkingTree:
     def is_beyond_link(self, path: str) -> bool:
         """Has a link taken the place of one of its directories? What `full` leads to is then another file."""
         return any(os.path.islink(self.full(above)) for above in repo_paths.upwards(path.rpartition("/")[0]) if above)
+
+    def is_alias(self, path: str) -> bool:
+        """Does `full` lead to a file with another path, through a link or in another letter case?"""
+        return self.is_beyond_link(path) or (self.ignores_case() and self.spelled(path) != path)
+
+    def ignores_case(self) -> bool:
+        return bool(settings.boolean(git_config.cached(self.git_dir).settings.get("core.ignorecase", "")))
+
+    def letter_case(self, head: str) -> LetterCase:
+        return LetterCase(self.objects, head, self.full, self.added)
 
     def selection(self) -> Selection:
         from synapse_git.history.storage.selection import Selection  # `diff` does without it
@@ -182,16 +192,7 @@ class WorkingTree:
 
     def spelled(self, path: str) -> str:
         """``path`` in Git's spelling, on a file system that ignores letter case or decomposes accents."""
-        parts: list[str] = []
-        for part in path.split("/"):
-            with suppress(OSError):
-                directory = self.full("/".join(parts))
-                names = os.listdir(directory) if os.path.lexists(f"{directory}/{part}") else []
-                wanted = repo_paths.fold(part, case=True, compose=True)
-                same = (name for name in names if repo_paths.fold(name, case=True, compose=True) == wanted)
-                part = part if part in names else unicodedata.normalize("NFC", next(same, part))
-            parts.append(part)
-        return "/".join(parts)
+        return self.letter_case(refs.head(self.git_dir)).spelled(path)
 
     def directories(self, top: str, skipped: list[str] | None = None) -> Iterator[str]:
         """``top`` and the directories below it that are worth watching. Each is yielded before it is listed.
