@@ -8,14 +8,15 @@ from contextlib import suppress
 from functools import cache, lru_cache
 from itertools import chain, islice
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching, same_file
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.history.storage.versions import Version
-from synapse_git.repo import checkout, git, refs, uncommitted
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.committed_renames import CommittedRenames
 from synapse_git.repo.git_objects import GitObjects
 
 _MAX_HEAD_MOVES = 200
@@ -33,7 +34,7 @@ class LaterNames:
         self._store = store
         self._objects = objects
         self._heads = cache(_heads)
-        self._renames = cache(_renames)
+        self._renames = cache(lambda root: CommittedRenames(root, objects))
         self._undeleted = cache(self._read_undeleted)
         self._new_files = cache(self._read_new_files)
         self._lines = lru_cache(_MAX_NEW_FILES)(_read_lines)
@@ -90,24 +91,11 @@ class LaterNames:
                 path, previous = lost.path, commit
                 for following in reversed(later):
                     if not self._objects.entry(following, path):
-                        path = self._renamed(lost.root, previous, following, path)
+                        path = self._renames(lost.root).follow(path, previous, following)
                     previous = following
                 return path
             later.append(commit)
         return lost.path
-
-    def _renamed(self, root: str, old: str, new: str, path: str) -> str:
-        if direct := self._renames(root, old, new).get(path):
-            return direct
-        # Between the two ends, Git misses a rename if later commits have rewritten the file.
-        log = ("-c", "log.follow=false", "log", "-1", "--format=%H", "--no-show-signature", "--no-renames")
-        while not self._objects.entry(new, path):
-            deleting = git.output(root, *log, "--diff-filter=D", f"{old}..{new}", "--", *uncommitted.specs([path]))
-            moved = self._renames(root, f"{deleting}^", deleting).get(path) if deleting else None
-            if moved is None:
-                break
-            path, old = moved, deleting
-        return path
 
     def _with_same_content(self, lost: Version) -> str:
         """The one new file that is what the loss left, or the committed version, as after ``mv``."""
@@ -164,10 +152,3 @@ def _heads(root: str) -> list[str]:
     git_dir = checkout.at(root)
     moves = [move.commit for move in refs.head_log(git_dir, _MAX_HEAD_MOVES)]
     return [commit for commit in (refs.head(git_dir), *moves) if commit]
-
-
-def _renames(root: str, old: str, new: str) -> dict[str, str]:
-    options = ("-r", "-z", "--name-status", "--find-renames", "--diff-filter=R")
-    fields = uncommitted.ask(root, ["diff-tree", *options, old, new, "--"]).split(b"\0")[:-1]
-    paths = [*map(repo_paths.from_bytes, fields)]
-    return dict(zip(paths[1::3], paths[2::3], strict=True))
