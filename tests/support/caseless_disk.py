@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import sys
 from contextlib import contextmanager
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -20,8 +21,8 @@ def caseless_directory(parent):
     if (parent / "CASELESS").exists():
         yield mount
         return
-    if not (os.access("/dev/fuse", os.W_OK) and shutil.which("fusermount")):
-        pytest.skip("needs FUSE")
+    if not (os.access("/dev/fuse", os.W_OK) and shutil.which("fusermount") and find_spec("mfusepy")):
+        pytest.skip("needs FUSE and mfusepy")
     with subprocess.Popen([sys.executable, "-m", __name__, backing, mount], cwd=Path(__file__).parents[2]) as server:
         try:
             until(lambda: mount.is_mount() or server.poll() is not None)
