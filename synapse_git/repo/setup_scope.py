@@ -22,6 +22,14 @@ _STARTS_A_PROGRAM = re.compile(
     r"filter\..*\.(clean|smudge|process)|merge\..*\.driver|core\.(fsmonitor|worktree)|hook\..*"
 )
 _KNOWN_VALUE = re.compile(r"git-lfs (clean -- %f|smudge -- %f|filter-process)|true|false|")
+# What `git init` and `git clone` write, the user, and plain remotes and branches.
+_PLAIN_KEY = re.compile(
+    r"core\.(repositoryformatversion|filemode|bare|logallrefupdates|ignorecase|precomposeunicode|symlinks)"
+    r"|extensions\.(objectformat|refstorage)|user\.\w+|remote\..*\.(url|pushurl|fetch|push|tagopt|gh-resolved)"
+    r"|branch\..*\.(remote|pushremote|merge|rebase|description|\w+-merge-base)"
+)
+# A URL such as `ext::COMMAND` names a program.
+_REMOTE_HELPER = re.compile(r"[\w+.-]+::")
 
 
 class LeftAlone(StrEnum):
@@ -91,8 +99,24 @@ def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.
     git_dir = layout.git_dir_of(root)
     common_dir = os.path.realpath(layout.common_dir(git_dir))
     marked = LeftAlone.__members__.get(_marks(env).get(common_dir, ""))
+    if marked in (LeftAlone.MADE_BY_AGENT, LeftAlone.CHANGED):
+        if _obstacle(root, git_dir, common_dir, env, agent_began):
+            return marked
+        own = _own_settings(git_config.read(root, env), common_dir, env)
+        return None if all(map(_is_plain, own)) else marked
     if marked and marked is not LeftAlone.FAILED:  # that one is tried again, unless there is another reason
         return marked
+    return _obstacle(root, git_dir, common_dir, env, agent_began) or marked
+
+
+def is_opted_out(root: str, env: Mapping[str, str], config: git_config.Config) -> bool:
+    """Has the user uninstalled the guard in this checkout, or excluded it in ``config``? Raises: CheckoutError."""
+    common_dir = os.path.realpath(layout.common_dir(layout.git_dir_of(root)))
+    return _marks(env).get(common_dir) == LeftAlone.UNINSTALLED.name or _is_excluded(root, common_dir, config)
+
+
+def _obstacle(root: str, git_dir: str, common_dir: str, env: Mapping[str, str], agent_began: float) -> LeftAlone | None:
+    """Why the checkout is left alone, whatever its mark."""
     around = [*layout.projects_around(root)]
     if root not in around:
         return LeftAlone.HOME
@@ -103,15 +127,28 @@ def why_left_alone(root: str, env: Mapping[str, str], agent_began: float = math.
     if os.stat(f"{common_dir}/config").st_ctime > agent_began:
         return LeftAlone.CHANGED
     config = git_config.read(root, env)
-    patterns = [os.path.expanduser(value).rstrip("/") for value in config.all_values(SETUP_EXCLUDE) if value]
-    places = [*layout.upwards(root), *layout.upwards(common_dir)]
-    if any(fnmatchcase(place, spelled) for pattern in patterns for spelled in _spellings(pattern) for place in places):
+    if _is_excluded(root, common_dir, config):
         return LeftAlone.EXCLUDED
-    own = [entry for entry in config.entries if entry.scope in ("local", "worktree")]
-    own += _settings_of_submodules(common_dir, env)
+    own = _own_settings(config, common_dir, env)
     if any(_STARTS_A_PROGRAM.fullmatch(entry.key) and not _KNOWN_VALUE.fullmatch(entry.value) for entry in own):
         return LeftAlone.PROGRAMS
-    return marked
+    return None
+
+
+def _is_excluded(root: str, common_dir: str, config: git_config.Config) -> bool:
+    patterns = [os.path.expanduser(value).rstrip("/") for value in config.all_values(SETUP_EXCLUDE) if value]
+    places = [*layout.upwards(root), *layout.upwards(common_dir)]
+    spellings = [spelled for pattern in patterns for spelled in _spellings(pattern)]
+    return any(fnmatchcase(place, spelled) for spelled in spellings for place in places)
+
+
+def _own_settings(config: git_config.Config, common_dir: str, env: Mapping[str, str]) -> list[git_config.Entry]:
+    own = [entry for entry in config.entries if entry.scope in ("local", "worktree")]
+    return [*own, *_settings_of_submodules(common_dir, env)]
+
+
+def _is_plain(entry: git_config.Entry) -> bool:
+    return bool(_PLAIN_KEY.fullmatch(entry.key)) and not _REMOTE_HELPER.match(entry.value)
 
 
 def _spellings(pattern: str) -> set[str]:

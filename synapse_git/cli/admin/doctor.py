@@ -301,7 +301,7 @@ def _unprotected(context: Context) -> Finding | None:
         return None
     why = setup_scope.why_left_alone(root, context.env)
     if why is None:
-        return Finding(True, f"the guard will be installed in {root} when an agent first works there")
+        return Finding(True, f"the guard will be installed in {root} when you next start an agent there")
     install = f"synapse-git -C {texts.shell(root)} install"
     fix = f"{install}    For all repositories: synapse-git setup" if why is LeftAlone.NOT_SET_UP else install
     return Finding(False, f"{root} is not protected from your agents, because {why}", fix)

@@ -229,3 +229,36 @@ def test_which_repositories_are_left_alone(box, monkeypatch):
     box.write(".git/more", "[filter 'x']\n\tclean = ./run\n".replace("'", '"'))
     box.done("git", "config", "include.path", "more")
     assert why(root) is LeftAlone.PROGRAMS
+
+
+def test_a_project_that_an_agent_starts_is_protected_from_the_next_session_on(box, set_up):
+    root = box.home / "app"
+    root.mkdir()
+    founder = SimulatedAgent.started(box, root, route=InstalledHooks)
+    founder.run("git init -q && git remote add origin ../app.git && git config user.name Me")
+    founder.write("main.py")
+    assert not is_guarded(root)
+    SimulatedAgent.started(box, root)
+    assert is_guarded(root)
+
+
+@pytest.mark.parametrize("mark", [LeftAlone.MADE_BY_AGENT, LeftAlone.CHANGED])
+def test_only_a_plain_configuration_clears_an_agents_mark(box, mark):
+    def why(root, began=float("inf")):
+        setup_scope.mark(box.env, f"{root}/.git", mark)
+        return setup_scope.why_left_alone(str(root), box.env, began)
+
+    setup_scope.switch(box.env, on=True)
+    clone = box.home / "clone"
+    box.done("git", "clone", "-q", box.init(), clone)
+    box.cwd = clone
+    box.done("git", "init", "-q", "inner")
+    assert why(clone) is None
+    assert why(clone, began=time.time() - 60) is mark
+    assert why(clone / "inner") is mark
+    for key in ("core.sshCommand", "include.path", "remote.origin.uploadpack", "synapse.land.test"):
+        box.done("git", "config", key, "other")
+        assert why(clone) is mark, key
+        box.done("git", "config", "--unset", key)
+    box.done("git", "remote", "add", "helper", "ext::true")
+    assert why(clone) is mark
