@@ -95,6 +95,7 @@ RELEASE_ON = Setting("synapse.guard.releaseOn", Kind.CHOICE, "", ("commit", "mer
 PRE_PUSH = Setting("synapse.guard.prePush", Kind.CHOICE, "warn", ("off", "warn", "refuse"))
 SHOW_TASK = Setting("synapse.guard.showTask", Kind.BOOLEAN, "true", ("true", "false"))
 BRIEF = Setting("synapse.guard.brief", Kind.BOOLEAN, "true", ("true", "false"))
+OUTSIDE = Setting("synapse.guard.outside", Kind.BOOLEAN, "true", ("true", "false"))
 SHARE = Setting("synapse.guard.share", Kind.PATTERNS)
 ON_CONFLICT = Setting("synapse.watch.onConflict", Kind.CHOICE, "report", ("report", "restore"))
 HISTORY_EXCLUDE = Setting("synapse.history.exclude", Kind.PATTERNS)

@@ -37,6 +37,7 @@ from synapse_hub.guard.rules.facts import (
     Privileged,
     PrunedWorktree,
     PushToMain,
+    RemovedFolders,
     RemovedRepositories,
     Rewind,
     Setting,
@@ -146,6 +147,11 @@ def _judge(command: str, fact: Fact) -> Verdict:  # noqa: C901 - one case for ea
             kind = "repositories" if len(roots) > 1 else "repository"
             what = f"the home directory, {repo_paths.show(home)}" if home else f"the Git {kind} {_few(roots)}"
             return _ask(f"{command} would remove {what}. No copy is kept, so it could not be brought back.")
+        case RemovedFolders(paths):
+            return _ask(
+                f"{command} would remove the files in {_few(paths)}, which is outside your protected projects. "
+                "No copy is kept, so they could not be brought back."
+            )
         case Commit():
             return _commit(command, fact)
         case HeadMove():

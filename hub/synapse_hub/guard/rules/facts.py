@@ -384,9 +384,16 @@ class RemovedRepositories(NamedTuple):
     home: str = ""
 
 
+class RemovedFolders(NamedTuple):
+    """Folders below the home directory, with files that are older than the session and have no copy."""
+
+    paths: tuple[str, ...]
+
+
 Fact: TypeAlias = (
     Loss
     | RemovedRepositories
+    | RemovedFolders
     | Commit
     | StaleIndex
     | PartialStaging

@@ -1,4 +1,4 @@
-"""Which repositories without the guard a removal takes with it, and whether it takes the home directory."""
+"""What a removal takes outside the guarded checkouts: the home directory, repositories, or the user's folders."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from contextlib import suppress
 
 from synapse_git.base import layout, repo_paths
 from synapse_git.history.storage import selection
-from synapse_hub.guard.rules import git_dir_lookups
-from synapse_hub.guard.rules.facts import RemovedRepositories
+from synapse_hub.guard.rules import git_dir_lookups, outside_folders
+from synapse_hub.guard.rules.facts import RemovedFolders, RemovedRepositories
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.shell.effects import Removes
 
@@ -24,7 +24,7 @@ _MAX_FOUND = 20
 _WRITTEN_ONCE = ("description", "hooks", "info", "config")
 
 
-def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories]:
+def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories | RemovedFolders]:
     """What lies in a guarded checkout is left to its history, which knows whose it is."""
     if effect.moved_to:
         return
@@ -42,6 +42,22 @@ def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories]:
     foreign = (git_dir for git_dir in git_dirs if not scene.sessions.commands.ran_at(scene.agent, _made_at(git_dir)))
     if roots := tuple(dict.fromkeys(git_dir.removesuffix("/.git") for git_dir in foreign)):
         yield RemovedRepositories(roots)
+        return
+    if not effect.by_name:
+        folders = _with_emptied(folders, paths, home)
+    if older := outside_folders.with_older_files(scene, folders, home):
+        yield RemovedFolders(tuple(older))
+
+
+def _with_emptied(folders: Sequence[str], paths: Sequence[str], home: str) -> list[str]:
+    """Add the folders below ``home`` that lose all their entries, as by ``rm folder/*``. Keep only the outermost."""
+    found, removed_paths = set(folders), set(paths)
+    for parent in set(map(os.path.dirname, paths)):
+        if parent.startswith(f"{home}/") and not layout.is_below_guard(parent):
+            entries = glob.glob(f"{glob.escape(parent)}/*")
+            if entries and removed_paths.issuperset(entries):
+                found.add(parent)
+    return sorted(folder for folder in found if found.isdisjoint(layout.upwards(os.path.dirname(folder))))
 
 
 def _are_all_in(folder: str, paths: Sequence[str]) -> bool:
