@@ -15,7 +15,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.recorder import Cause, Change, Recorder
-from synapse_git.history.storage import replacing
+from synapse_git.history.storage import replacing, worktree_tips
 from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git, refs
 from synapse_hub.watch import file_events
@@ -140,6 +140,10 @@ class WatchedCheckout:
     def wake(self) -> None:
         self._news.set()
 
+    def note_tip(self, *, is_committing: bool = False) -> None:
+        """Remember HEAD in case the worktree is removed. Takes no `lock`. Raises: CheckoutError."""
+        worktree_tips.note(self.recorder.store, self.root, self.recorder.tree.git_dir, is_committing=is_committing)
+
     def is_quiet_since(self, at: float) -> bool:
         """Is it certain that nothing was written since the sync point before that Unix time? Raises: CheckoutError."""
         with self.locked():
@@ -239,6 +243,8 @@ class WatchedCheckout:
         changes = self.recorder.record(touched, lambda reading: self._owner.cause_of(self, reading), named)
         self._owner.after_recording(began)
         moved = head != self.recorder.head
+        if moved:
+            self.note_tip()
         if moved and self._events:
             self._events.head_moved(self.recorder.head)
         by_git_until = self._by_git_until(moved=moved) if changes else 0.0
@@ -309,6 +315,7 @@ class WatchedCheckout:
         while (copied := self.copy_what_is_due()) and time.monotonic() < copy_until:
             pass
         self.beat()
+        self.note_tip()
         # Git may have begun to move files during the pass. Those look like edits until it is done.
         if self.edits and self._held_rounds < _MAX_HELD_ROUNDS and self._git_has_intervened(began):
             self._held_rounds += 1

@@ -16,7 +16,7 @@ from synapse_git.history.storage.store import FileSet
 from synapse_git.history.storage.versions import Version
 from synapse_git.landing.model import set_aside
 from synapse_git.repo.git_objects import GITLINK
-from synapse_git.views import lost_commits
+from synapse_git.views import lost_commits, removed_worktrees
 from synapse_git.views.reader import Reader
 
 _SHOWN = 30
@@ -48,6 +48,16 @@ def _lost_commits(opened: Opened) -> Section:
     return Section(key="lost_commits", documents=documents, lines=lost_commits.listing(losses, opened.root))
 
 
+def _removed_worktrees(opened: Opened) -> Section:
+    archive, found = opened.archive, []
+    if archive and archive.common_dir:
+        # The shell may still stand in the removed worktree.
+        root = opened.root if os.path.lexists(f"{opened.root}/.git") else archive.common_dir.removesuffix("/.git")
+        found = removed_worktrees.with_lost_commits(archive.store, root, archive.common_dir)
+    documents = [worktree.document() for worktree in found]
+    return Section("removed_worktrees", documents, removed_worktrees.listing(found, opened.root))
+
+
 def _set_aside(opened: Opened) -> Section:
     entries = set_aside.entries(layout.common_dir(layout.git_dir_of(opened.root)))
     rows = [f"  {moment(entry.at)}  {repo_paths.show(entry.root)}: {entry.describe()}" for entry in entries]
@@ -77,6 +87,7 @@ def list_lost(context: Context) -> None:
         sections = [
             _lost_files(opened),
             _lost_commits(opened),
+            _removed_worktrees(opened),
             _set_aside(opened),
             _replaced_lines(opened, Reader.of(context)),
         ]
@@ -93,10 +104,7 @@ def list_lost(context: Context) -> None:
     elif caveats:
         lines = ["No loss is on record.", *caveats, hint]
     else:
-        lines = [
-            f"Nothing was lost here since {moment(recorded[0].start)}, when recording began, or all is back.",
-            hint,
-        ]
+        lines = [f"No loss is on record. Recording began at {moment(recorded[0].start)}.", hint]
     document = {
         **{section.key: section.documents for section in sections},
         "recorded_since": recorded[0].start if recorded else None,

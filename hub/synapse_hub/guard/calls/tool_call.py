@@ -6,6 +6,7 @@ hub, so a new object can end or abandon a call that an earlier hub has begun.
 
 from __future__ import annotations
 
+import os
 import threading
 import time
 from collections.abc import Sequence
@@ -16,6 +17,8 @@ from typing import NamedTuple
 from synapse_git.agents import agent_tasks, pending_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import worktree_tips
+from synapse_git.history.storage.worktree_tips import WorktreeTip
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks.call_checks import CallChecks
 from synapse_hub.guard.calls.checks.commit_hooks import CommitHooks
@@ -91,6 +94,7 @@ class ToolCall:
         self._edits: dict[str, AnnouncedEdit] = {}
         self._snapshot: Snapshot | None = None
         self._branch_tips: list[BranchTips] = []
+        self._worktrees_when_asked: dict[Checkout, list[WorktreeTip]] = {}
         self._transcript = ""
         self._last_read: tuple[int, transcripts.Cancelled | None] = 0, None
         self._kept_edits: Edits | None = None
@@ -153,6 +157,8 @@ class ToolCall:
                 )
         self._forget_branch_tips()
         self._branch_tips = stages.moved_branches.before([*places, *reach.places], intent, asked=bool(running.reasons))
+        if running.reasons:
+            self._remember_worktrees([*places, *reach.places])
         if event.command or event.tool or running.reasons:
             stages.running.open(running)
         self._transcript = transcripts.of(event) if event.prompts and event.call else ""
@@ -289,6 +295,12 @@ class ToolCall:
         if places and not intent.is_edit:
             self._snapshot = Snapshot.take(places, background=intent.background)
 
+    def _remember_worktrees(self, places: Sequence[Checkout]) -> None:
+        """`recover` does not list those that go during a call to which the person has said yes."""
+        with suppress(CheckoutError):  # the question must be asked without a history too
+            for here in places:
+                self._worktrees_when_asked[here] = worktree_tips.present(self._guard.work.histories.of(here).store)
+
     def _forget_branch_tips(self) -> None:
         for tips in self._branch_tips:
             self._stages.moved_branches.abandon(tips)
@@ -335,6 +347,12 @@ class ToolCall:
             stages.claim_ends.clean_up(self.agent, run.home)
         for tips in self._branch_tips:
             stages.moved_branches.after(run.author, tips)
+        self._forget_approved_worktrees()
+
+    def _forget_approved_worktrees(self) -> None:
+        for here, worktrees in self._worktrees_when_asked.items():
+            if worktrees and os.path.isdir(here.common_dir):
+                worktree_tips.forget_removed(self._guard.work.histories.of(here).store, worktrees)
 
     def _tell_of_own_resets(self) -> None:
         task = agent_tasks.of(self._guard.sessions.env, top(self.agent))

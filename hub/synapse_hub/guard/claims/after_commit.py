@@ -88,6 +88,7 @@ class AfterCommit:
         if not author.person:
             self._allowed_in.setdefault(author.name, {})[here.git_dir] = here
             trim(self._allowed_in, _MAX_AUTHORS)
+        self._note_tip(here, is_committing=True)
         self._loop.start(self._look_soon(here))
 
     def look_for_commits_of(self, agent: str) -> None:
@@ -108,6 +109,7 @@ class AfterCommit:
             moves = self._heads.look(here.git_dir)
             if not moves:
                 return False
+            self._note_tip(here)
             expected = self._expected[here.git_dir]
             paired = [(move, expected.get(move.at) if move.commits else None) for move in moves]
             for at in [at for at in expected if at <= moves[-1].at]:
@@ -122,6 +124,14 @@ class AfterCommit:
             except (SynapseError, OSError) as error:
                 log.warning("what was committed in %s cannot be told: %s", here.root, error)
             return True
+
+    def _note_tip(self, here: Checkout, *, is_committing: bool = False) -> None:
+        if here.git_dir == here.common_dir:  # only a linked worktree can be removed
+            return
+        try:
+            self._work.checkout(here).note_tip(is_committing=is_committing)
+        except (SynapseError, OSError) as error:  # a broken history must not stop a commit
+            log.warning("the last commit of %s was not recorded: %s", here.root, error)
 
     async def _look_soon(self, here: Checkout) -> None:
         looking, self._looks[here.git_dir] = here.git_dir in self._looks, 0

@@ -1,0 +1,106 @@
+"""The commits that went with a removed worktree, for `recover`. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import glob
+import os
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.history.storage import worktree_tips
+from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.worktree_tips import WorktreeTip
+from synapse_git.merging import dropped_commits
+from synapse_git.merging.dropped_commits import Commit, Remains
+from synapse_git.repo import git
+from synapse_git.views import lost_commits
+
+# After our last hook, Git may still run the user's hooks and sign the commit.
+_MAX_COMMIT_S = 60.0
+# File times lag behind the clock by up to one tick of the kernel.
+_CLOCK_STEP_S = 0.02
+_MAX_SEARCHED_OBJECTS = 1000
+_MAX_SUBJECT_CHARACTERS = 60
+
+
+class RemovedWorktree(NamedTuple):
+    """``branch``: '' for a detached HEAD. ``commits``: those on no ref, newest first. ``command`` brings them back."""
+
+    root: str
+    branch: str
+    commits: Sequence[Commit]
+    command: str
+
+    def document(self) -> dict[str, Any]:
+        return {
+            "worktree": repo_paths.to_wire(self.root),
+            "branch": repo_paths.to_wire(self.branch),
+            "tip": self.commits[0].id,
+            "commits": [commit.id for commit in self.commits],
+            "command": self.command,
+        }
+
+
+def with_lost_commits(store: Store, root: str, common_dir: str) -> list[RemovedWorktree]:
+    """Newest first. ``root``: any present checkout of the repository."""
+    listed = set(lost_commits.tips(store))
+    found: list[RemovedWorktree] = []
+    for tip in worktree_tips.recorded(store):
+        if not tip.is_removed():
+            continue
+        last = _unseen_commit(root, common_dir, tip) or tip.commit
+        if last in listed:
+            continue
+        listed.add(last)
+        branch = os.fsdecode(tip.raw_branch)
+        commits = dropped_commits.unpushed(root, branch or "HEAD", last)
+        if not commits:
+            continue
+        branch_tip = git.commit_id(root, f"refs/heads/{branch}")
+        if not dropped_commits.with_lost_content(root, commits, branch_tip, Remains()):
+            continue
+        is_name_taken = branch_tip or any(newer.branch == branch for newer in found)
+        name = branch if branch and not is_name_taken else f"recovered-{last[:12]}"
+        command = f"git -C {texts.shell(root)} branch {texts.shell(name)} {last[:12]}"
+        found.append(RemovedWorktree(os.fsdecode(tip.raw_root), branch, commits, command))
+    return found
+
+
+def listing(removed: Sequence[RemovedWorktree], root: str) -> list[str]:
+    """The lines that `recover` prints in the checkout at ``root``."""
+    lines = ["Removed worktrees whose commits are on no branch, newest first:"]
+    for worktree in removed:
+        place = repo_paths.show(os.path.relpath(worktree.root, root))
+        last = worktree.commits[0]
+        subject = texts.said(last.subject, most=_MAX_SUBJECT_CHARACTERS)
+        lines.append(f'  {place} was at {last.id[:12]} "{subject}"')
+        lines.append(f"    To bring it back:  {worktree.command}")
+    return lines
+
+
+def _unseen_commit(root: str, common_dir: str, tip: WorktreeTip) -> str:
+    """Find a commit that was made so shortly before the removal that the hub saw only its start. '' for none.
+
+    No hook runs after a commit. But Git has stored it as a loose object, which follows or amends the known one.
+    """
+    if not tip.committing_at or not git.commit_id(root, tip.commit):
+        return ""
+    objects = _loose_objects(common_dir, tip.committing_at - _CLOCK_STEP_S, tip.committing_at + _MAX_COMMIT_S)
+    rows = git.output(root, "rev-list", "--no-walk=unsorted", "--ignore-missing", "--parents", tip.commit, *objects)
+    known, *later = rows.splitlines()
+    for row in later:
+        commit, *parents = row.split()
+        if parents[:1] == [tip.commit] or parents == known.split()[1:]:
+            return commit
+    return ""
+
+
+def _loose_objects(common_dir: str, start: float, end: float) -> list[str]:
+    """The ids of those that were written between these Unix times, oldest first."""
+    found = []
+    for name in glob.iglob("??/[0-9a-f]*", root_dir=f"{common_dir}/objects"):
+        written_at = files.written_at(f"{common_dir}/objects/{name}")
+        if start <= written_at <= end:
+            found.append((written_at, name.replace("/", "")))
+    return [object_id for _, object_id in sorted(found)[:_MAX_SEARCHED_OBJECTS]]
