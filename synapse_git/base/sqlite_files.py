@@ -11,6 +11,11 @@ LOGS = ("-wal", "-journal")
 SIDECARS = (*LOGS, "-shm")
 
 
+def main_path(path: str) -> str:
+    """The database that ``path`` would be a sidecar of; '' if it has no such name."""
+    return path.rpartition("-")[0] if path.endswith(SIDECARS) else ""
+
+
 def is_database(path: str) -> bool:
     with suppress(OSError):
         return files.read(path, len(HEADER)) == HEADER

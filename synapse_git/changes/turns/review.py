@@ -14,7 +14,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.plumbing import filters
-from synapse_git.changes.turns import stretches
+from synapse_git.changes.turns import changed_databases, stretches
 from synapse_git.changes.turns.file_versions import Change, FileVersions, Version
 from synapse_git.changes.turns.stretches import Stretch
 from synapse_git.changes.work import patches
@@ -232,6 +232,7 @@ class TurnReview:
             uncertain = {stored.path for stored in visible if not is_by(writer or turn.agent, stored.entry)}
             doubts = {stored.path: stored.entry.writer.doubt for stored in visible if stored.entry.writer.is_doubtful}
             ignored = {stored.path for stored in entries[turn] if _is_ignored_work(stored.entry)}
+            ignored.update(changed_databases.among(self._store, entries[turn]))
             not_kept = [path for path, some in found[turn].items() if some is None]
             parts[turn] = TurnPart(root, changed, files, sorted(not_kept), sorted(uncertain), sorted(ignored), doubts)
         return parts

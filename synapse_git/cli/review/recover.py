@@ -13,14 +13,13 @@ from typing import Any
 import click
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, sqlite_files, texts
 from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError, UsageError
 from synapse_git.cli.common import output, patterns
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
 from synapse_git.cli.review.recover_listing import document_of, list_lost, list_versions, versions_at, whence
-from synapse_git.history.recovery import databases
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.moments import moment
 from synapse_git.history.recovery.recover import Archive, Failure, Outcome, Progress, Recovered, UndoneAgain, Way
@@ -212,13 +211,13 @@ def _show_progress(context: Context, done: int, total: int) -> None:
 def _groups(places: Sequence[Opened], *, by_worktree: bool) -> list[list[Opened]]:
     """The places that are recovered in one step. A database comes before its sidecars."""
     groups: dict[tuple[str, str], list[Opened]] = {}
-    for place in sorted(places, key=lambda place: bool(databases.main_path(place.path))):
+    for place in sorted(places, key=lambda place: bool(sqlite_files.main_path(place.path))):
         groups.setdefault((place.root, "" if by_worktree else place.path), []).append(place)
     return list(groups.values())
 
 
 def _came_with_database(place: Opened, outcomes: Sequence[Outcome]) -> bool:
-    if not databases.main_path(place.path):
+    if not sqlite_files.main_path(place.path):
         return False
     sidecars = (sidecar for outcome in outcomes for one in outcome.recovered for sidecar in one.sidecars)
     return any((sidecar.root, sidecar.path) == (place.root, place.path) for sidecar in sidecars)

@@ -115,6 +115,8 @@ def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
         return False
     if GITLINK in (one.mode, entry.before and entry.before.mode):
         return bool(entry.lost)
+    if entry.after.database and entry.writer.agents:  # its turn names it, with or without a copy
+        return True
     return entry.is_open or one.old is None or not one.pending or one.clean
 
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import stat
 import time
 
 from msgspec.structs import replace
 
+from synapse_git.base import sqlite_files
 from synapse_git.base.files import open_file
 from synapse_git.history.recording.checkout.reading import SAMPLE_EVERY_S, Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
@@ -41,8 +43,20 @@ class Copier:
         copy = _copy(one, blob)
         if one.ignored and selection.is_program(self._tree.full(one.path), one.mode):
             copy = replace(copy, program=True)
+        if self._is_database(one):
+            copy = replace(copy, database=True)
         streak = _streak(one, copy)
         return FileState(copy, one.stamp, ownership, since, one.base_key, stored, one.ignored, pending, streak)
+
+    def _is_database(self, reading: Reading) -> bool:
+        """See `Copy.database`."""
+        if not stat.S_ISREG(reading.mode):
+            return False
+        if reading.path.endswith(sqlite_files.LOGS):
+            return sqlite_files.is_database(self._tree.full(sqlite_files.main_path(reading.path)))
+        if reading.raw is not None:
+            return reading.ignored and reading.raw.startswith(sqlite_files.HEADER)
+        return reading.ignored and sqlite_files.is_database(self._tree.full(reading.path))
 
     def _write_blobs(self, one: Reading, *, changed: bool) -> tuple[str, str]:
         """The blobs of the file and, if it differs, of what Git would store; '' where no copy is made."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, sqlite_files
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recovery import databases
 from synapse_git.history.recovery.losses import Loss
@@ -22,7 +22,7 @@ def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:
         name = repo_paths.show(lost.path)
         if not (lost.is_kept and lost.is_as_left()):
             raise CheckoutError(f"{name} has changed since, or no copy of it was kept")
-        if databases.main_path(lost.path) or databases.has_sidecars(store, lost):
+        if sqlite_files.main_path(lost.path) or databases.has_sidecars(store, lost):
             raise CheckoutError(f"{name} is one of several files of a database")
         result = reversals.of(lost)
         if result is not None and result.path != lost.path:

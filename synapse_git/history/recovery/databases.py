@@ -23,7 +23,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import file_system, files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.base.sqlite_files import HEADER, LOGS, SIDECARS, is_database
+from synapse_git.base.sqlite_files import HEADER, LOGS, SIDECARS, is_database, main_path
 from synapse_git.history.recovery.write_back import keep_present, write_back
 from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.replacing import Replacer
@@ -51,11 +51,6 @@ class Database(NamedTuple):
     def has_later_log(self) -> bool:
         """Does a log stand there with transactions that this version lacks?"""
         return any(_has_content(one.full) and not one.stands_at(one.full) for one in self.logs)
-
-
-def main_path(path: str) -> str:
-    """The database that ``path`` would be a sidecar of; '' if it has no such name."""
-    return path.rpartition("-")[0] if path.endswith(SIDECARS) else ""
 
 
 def is_or_replaces_one(version: Version) -> bool:
@@ -189,10 +184,16 @@ def _sidecar_copy(entries: Sequence[Entry], main: Copy, end: float, at: float) -
     """
     following = None
     for entry in entries:
-        is_later = entry.at >= end or 0 < at < entry.after.at
+        has_no_copy = bool(entry.before and entry.after.mode) and (entry.after.outdated or not entry.after.blob)
+        # Without a new copy, `after` has the time of the previous one.
+        changed_at = entry.at if has_no_copy else entry.after.at
+        is_later = entry.at >= end or 0 < at < changed_at
         is_lost_with_main = not at and not entry.after.mode and entry.at > end - _SAME_LOSS_S
         if is_later or is_lost_with_main:
             following = entry
+            continue
+        if has_no_copy and not entry.is_open:
+            following = following or replace(entry, before=entry.after)
             continue
         last_seen = following.before if following and following.before else entry.after
         if main.outdated or (entry.at < main.at and (last_seen.outdated or _went_at_checkpoint(following, main))):

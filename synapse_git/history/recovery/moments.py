@@ -13,6 +13,16 @@ def moment(instant: float) -> str:
     return time.strftime("%H:%M:%S" if then[:3] == time.localtime()[:3] else "%Y-%m-%dT%H:%M:%S", then)
 
 
+def exact_moment(instant: float) -> str:
+    """With the date and milliseconds, for a version that may share its second with others."""
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(instant)) + _milliseconds(instant)
+
+
+def is_whole_second(at: float) -> bool:
+    """Was the time typed without milliseconds? ``--at`` stands for the last microsecond of what was typed."""
+    return at % 1 > 0.9999
+
+
 def command_for_copy(full_path: str, copy: Copy, following: Copy | None) -> str:
     """The command that writes ``copy`` beside its file.
 
@@ -20,6 +30,10 @@ def command_for_copy(full_path: str, copy: Copy, following: Copy | None) -> str:
     """
     at = moment(copy.at)
     if following and int(following.at) == int(copy.at):
-        milliseconds = int(copy.at % 1 * 1000)
-        at += f".{max(milliseconds, 1):03}"  # .000 would name the whole second
+        at += _milliseconds(copy.at)
     return f"synapse-git recover {texts.shell(full_path)} --at {at} --beside"
+
+
+def _milliseconds(instant: float) -> str:
+    milliseconds = int(instant % 1 * 1000)
+    return f".{max(milliseconds, 1):03}"  # .000 would name the whole second

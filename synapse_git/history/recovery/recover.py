@@ -10,14 +10,14 @@ from enum import Enum, auto
 from functools import partial
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, sqlite_files, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.recorder import Cause, Recorder
-from synapse_git.history.recovery import beside, databases
+from synapse_git.history.recovery import beside, databases, moments
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.write_back import replacer_for, write_back
@@ -302,8 +302,9 @@ class Archive:
 
     def _as_of(self, root: str, path: str, target: str, at: float) -> list[Version]:
         found = [one._replace(root=root) for one in self.versions(root, path) if one.copy.at <= at]
-        # Of several contents in the second that was named, the present one is not meant.
-        chosen = ([one for one in found if one.copy.at > at - 1 and not one.stands_at(target)] or found)[:1]
+        if moments.is_whole_second(at):  # of several contents in that second, the present one is not meant
+            found = [one for one in found if one.copy.at > at - 1 and not self._stands(one, at)] or found
+        chosen = found[:1]
         if not chosen:
             every = [*versions.recorded(self.store, self.store.entries(), time.time() + 1)]
             every += [version for version, _ in self._earlier()]
@@ -458,9 +459,9 @@ def _check_order(chosen: Sequence[Version], undone: Sequence[Version], reversals
 
 def _without_sidecars(chosen: Sequence[Version]) -> list[Version]:
     """Leave out the files that come back with their database."""
-    mains = {databases.main_path(one.full) for one in chosen}
+    mains = {sqlite_files.main_path(one.full) for one in chosen}
     found = {one.full for one in chosen if one.full in mains and databases.is_or_replaces_one(one)}
-    return [one for one in chosen if databases.main_path(one.full) not in found]
+    return [one for one in chosen if sqlite_files.main_path(one.full) not in found]
 
 
 def _is_first_step(older: Version, newer: Version) -> bool:

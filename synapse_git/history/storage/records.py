@@ -33,7 +33,7 @@ class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
     ``blob``: '' if the content was never read. ``outdated``: it is the blob of an earlier content.
     ``private``: the directories above it that only their owner could enter, by depth; 0 is the worktree's root.
     ``fingerprint``: of a nested repository, or of a file that is too large to read; see `fingerprints`.
-    ``program``: it is an ignored compiled program.
+    ``program``: it is an ignored compiled program. ``database``: it is an ignored SQLite database, or the log of any.
     """
 
     mode: int = 0
@@ -44,6 +44,7 @@ class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
     private: tuple[int, ...] = ()
     fingerprint: bytes = b""
     program: bool = False
+    database: bool = False
 
     @property
     def is_mount_point(self) -> bool:
