@@ -117,7 +117,7 @@ def _prepare(work: Work, there: Work, part: Part, writer: str) -> _File:
 
 
 def _snapshot(work: Work, path: str) -> Snapshot:
-    return Snapshot() if work.tree.is_beyond_link(path) else replacing.snapshot(work.tree.full(path))
+    return Snapshot() if work.tree.is_alias(path) else replacing.snapshot(work.tree.full(path))
 
 
 def _check_free(there: Work, files: Sequence[_File]) -> None:
