@@ -147,6 +147,13 @@ def days(session: nox.Session) -> None:
     session.run("python", "-m", "tests.days", *(session.posargs or ["--minutes", "60", "--jobs", "2"]))
 
 
+@nox.session
+def compare(session: nox.Session) -> None:
+    """Print each undo whose result differs from the last release's. ``-- --help`` lists the options."""
+    _prepare(session)
+    session.run("python", "-m", "tests.comparison", *session.posargs)
+
+
 @nox.session(name="git-versions")
 def git_versions(session: nox.Session) -> None:
     """The guard's suites under this machine's Git and newer ones from Debian's archive. Needs apt; takes minutes."""

@@ -14,6 +14,7 @@ import tempfile
 import time
 from collections import Counter
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.bench.measure import Row, report
 from tests.simulated_agent.agent import SimulatedAgent
@@ -25,10 +26,18 @@ RECENT_TURNS = 10
 SAME, DIFFERENT, REFUSED = "same as Git", "different from Git", "refused without a tied name"
 
 
+class Undone(NamedTuple):
+    what: str
+    verdict: str
+    patch: str
+    said: str
+
+
 class Replay:
     def __init__(self, box, repository):
         self.box = box
         self.counts = Counter()
+        self.undone = []
         self.ms = {"undo": [], "status": []}
         listed = self.git(repository, "rev-list", "--first-parent", "--reverse", f"-{COMMITS + 1}", "HEAD")
         start, *self.commits = listed.split()
@@ -50,10 +59,12 @@ class Replay:
         for count, commit in enumerate(self.commits, 1):
             self.play(commit)
             turn = chance.randint(max(count - RECENT_TURNS + 1, 1), count)
-            verdict, said = self.undo(turn, self.revert(self.commits[turn - 1], commit))
+            verdict, patch, said = self.undo(turn, self.revert(self.commits[turn - 1], commit))
             self.counts[verdict] += 1
+            what = f"{self.commits[turn - 1][:8]} at {commit[:8]}"
+            self.undone.append(Undone(what, verdict, patch, said))
             if verdict != SAME:
-                print(f"{self.commits[turn - 1][:8]} at {commit[:8]}: {verdict}\n{said}", file=sys.stderr)
+                print(f"{what}: {verdict}\n{said}", file=sys.stderr)
 
     def play(self, commit):
         patch = self.box.home / "patch"
@@ -74,7 +85,7 @@ class Replay:
         return None if reverted.code else self.git(self.oracle, "write-tree")
 
     def undo(self, turn, expected):
-        """Returns the verdict, and what the command said."""
+        """Returns the verdict, what the command changed, and what it said."""
         before = self.tree()
         self.timed("status")
         undo = self.timed("undo", self.agent.name, "--turn", str(turn), "--committed")
@@ -86,11 +97,12 @@ class Replay:
         assert self.tree() == before, undo.out
         said = undo.out + undo.err
         assert undo.code in (0, 1), said
+        patch = self.git(self.oracle, "diff", before, result)
         if expected is None:
-            return f"conflict in Git, {'refused' if undo.code else 'done'}", said
+            return f"conflict in Git, {'refused' if undo.code else 'done'}", patch, said
         if undo.code:
-            return "refused for a tied name" if "would be missing" in said else REFUSED, said
-        return SAME if result == expected else DIFFERENT, said
+            return "refused for a tied name" if "would be missing" in said else REFUSED, patch, said
+        return SAME if result == expected else DIFFERENT, patch, said
 
     def timed(self, command, *words):
         start = time.perf_counter()
@@ -111,21 +123,25 @@ class Replay:
         return [
             Row(f"{name}: results that differ from Git's", counts[DIFFERENT], possible, 0, "undos"),
             Row(f"{name}: done, of those without conflict or tied name", counts[SAME], possible, 0.95, "undos", True),
-            Row(f"{name}: median time; baseline: `status`", undo_ms, status_ms, 2),
+            Row(f"{name}: median time; baseline: `status`", undo_ms, status_ms, 1.5),
         ]
+
+
+def replayed(repository):
+    with tempfile.TemporaryDirectory(prefix="bench-") as place, Box(Path(place)) as box:
+        replay = Replay(box, repository)
+        try:
+            replay.run()
+        finally:
+            replay.agent.exit()
+    print(f"{repository.name}: {dict(replay.counts)}", flush=True)
+    return replay
 
 
 def main(repositories):
     rows = []
     for repository in repositories:
-        with tempfile.TemporaryDirectory(prefix="bench-") as place, Box(Path(place)) as box:
-            replay = Replay(box, repository)
-            try:
-                replay.run()
-            finally:
-                replay.agent.exit()
-        print(f"{repository.name}: {dict(replay.counts)}", flush=True)
-        rows += replay.rows(repository.name)
+        rows += replayed(repository).rows(repository.name)
     print(report(rows))
 
 
