@@ -6,7 +6,7 @@ import pytest
 
 from synapse_hub.guard.rules import resolve
 from synapse_hub.guard.rules.table import step_of
-from synapse_hub.guard.shell.effects import Removes, Unknown
+from synapse_hub.guard.shell.model.effects import Removes, Unknown
 from synapse_hub.guard.shell.parser import read
 from tests.faults.scale import variants
 from tests.simulated_agent.agent import SimulatedAgent

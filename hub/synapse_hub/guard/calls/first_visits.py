@@ -20,8 +20,8 @@ from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.rules import table
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.shell import programs
-from synapse_hub.guard.shell.new_checkouts import made_checkout
+from synapse_hub.guard.shell.files import programs
+from synapse_hub.guard.shell.files.new_checkouts import made_checkout
 from synapse_hub.guard.shell.parser import TooComplex, read
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_settings

@@ -26,7 +26,7 @@ from synapse_hub.guard.rules.facts import PERSON, Commit, Finding, Place
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.shell.effects import CommitOptions
+from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
 from synapse_hub.guard.work.refused_sweeps import RefusedSweeps

@@ -21,7 +21,7 @@ from synapse_hub.guard.git.change_checks import override_reason
 from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.shell.effects import CommitOptions
+from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
 

@@ -28,9 +28,9 @@ from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions import authors
 from synapse_hub.guard.sessions.approvals import Approval, ApprovalWithinCall
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.shell.command import Command, Word
-from synapse_hub.guard.shell.effects import ForcePushes, MovesBranch, Step
-from synapse_hub.guard.shell.git_command import git_step
+from synapse_hub.guard.shell.git.git_command import git_step
+from synapse_hub.guard.shell.model.command import Command, Word
+from synapse_hub.guard.shell.model.effects import ForcePushes, MovesBranch, Step
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
 

@@ -14,7 +14,7 @@ from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.reset_reverts import Reverted
 from synapse_hub.guard.rules.advice import commit_lines, git_only_options, message, with_options
 from synapse_hub.guard.rules.facts import Place
-from synapse_hub.guard.shell.effects import CommitOptions
+from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.work.git_operation import Operation
 
 OVERRIDE = "SYNAPSE_OVERRIDE"

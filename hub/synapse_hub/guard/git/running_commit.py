@@ -6,10 +6,10 @@ import os
 
 from synapse_git.base import processes
 from synapse_git.base.constants import PRIVATE_INDEX
-from synapse_hub.guard.shell import commit_options
-from synapse_hub.guard.shell.effects import CommitOptions
-from synapse_hub.guard.shell.git_words import GitWords, Invocation
-from synapse_hub.guard.shell.options import all_values, arguments
+from synapse_hub.guard.shell.git import commit_options
+from synapse_hub.guard.shell.git.git_words import GitWords, Invocation
+from synapse_hub.guard.shell.model.effects import CommitOptions
+from synapse_hub.guard.shell.model.options import all_values, arguments
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work.git_operation import GIT_OPTIONS
 

@@ -23,8 +23,8 @@ from synapse_hub.guard.rules.facts import (
     StaleIndex,
     Stash,
 )
-from synapse_hub.guard.shell.commit_options import ANY_MESSAGE
-from synapse_hub.guard.shell.effects import Administers, Cleans, CommitOptions, Discards, GivesUp, Removes, Writes
+from synapse_hub.guard.shell.git.commit_options import ANY_MESSAGE
+from synapse_hub.guard.shell.model.effects import Administers, Cleans, CommitOptions, Discards, GivesUp, Removes, Writes
 
 OTHER_DIRECTORY = "If this should run in another directory, name that in the command:  git -C DIR …"
 

@@ -13,7 +13,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.facts import Return
 from synapse_hub.guard.rules.head_route import Position
 from synapse_hub.guard.rules.scene import Scene, listed_paths
-from synapse_hub.guard.shell.effects import UNKNOWN_REVISION, Merges, MovesHead, Rewinds
+from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Merges, MovesHead, Rewinds
 
 _NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
 

@@ -21,7 +21,7 @@ from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules import pathspecs
 from synapse_hub.guard.rules.facts import PERSON, Commit, EarlierSession, Fact, Owner, PartialStaging, StagedFile
 from synapse_hub.guard.rules.scene import Scene, listed_paths
-from synapse_hub.guard.shell.effects import Stages, Unstages
+from synapse_hub.guard.shell.model.effects import Stages, Unstages
 from synapse_hub.guard.work import git_operation
 from synapse_hub.guard.work.authorship import rebase_step_key
 

@@ -47,7 +47,7 @@ from synapse_hub.guard.rules.facts import (
     Stash,
     UsedWorktree,
 )
-from synapse_hub.guard.shell.effects import Discards, Removes, Writes
+from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
 
 # Settings that decide whether Git finds the repository and its files.
 _STRUCTURAL = ("core.bare", "core.worktree", "core.repositoryformatversion")

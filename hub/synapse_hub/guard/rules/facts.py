@@ -9,7 +9,7 @@ from typing import Any, Literal, NamedTuple, TypeAlias
 from synapse_git.agents import agent_names
 from synapse_git.history.lines.writers import Writer, sessions_of
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     Administers,
     Cleans,
     CommitOptions,

@@ -27,7 +27,7 @@ from synapse_hub.guard.rules import (
 )
 from synapse_hub.guard.rules.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
 from synapse_hub.guard.rules.scene import Scene, hidden_files, listed_paths
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     EVERYTHING,
     UNKNOWN_PATHSPEC,
     Cleans,

@@ -15,7 +15,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules.facts import Damage, Fact, Operation, PrunedWorktree
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import GivesUp, PrunesWorktrees
+from synapse_hub.guard.shell.model.effects import GivesUp, PrunesWorktrees
 from synapse_hub.guard.work.git_operation import open_merges, rebase_key
 from synapse_hub.guard.work.named_paths import resolved
 from synapse_hub.watch.other_processes import START_PRECISION_S

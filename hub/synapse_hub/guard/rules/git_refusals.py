@@ -10,7 +10,7 @@ from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import pathspecs
 from synapse_hub.guard.rules.scene import Scene, listed_paths
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     Commits,
     Configures,
     Discards,

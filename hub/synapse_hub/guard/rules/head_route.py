@@ -6,7 +6,16 @@ from typing import NamedTuple
 
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.shell.effects import UNKNOWN_REVISION, Effect, GivesUp, Merges, MovesHead, Rewinds, Step, Unknown
+from synapse_hub.guard.shell.model.effects import (
+    UNKNOWN_REVISION,
+    Effect,
+    GivesUp,
+    Merges,
+    MovesHead,
+    Rewinds,
+    Step,
+    Unknown,
+)
 
 
 class Position(NamedTuple):

@@ -15,7 +15,7 @@ from synapse_hub.guard.rules import autostashes
 from synapse_hub.guard.rules.facts import Return
 from synapse_hub.guard.rules.head_route import HeadRoute
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
+from synapse_hub.guard.shell.model.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
 from synapse_hub.guard.work import prompts
 
 _NEWEST_ENTRY = ("stash@{0}", "refs/stash@{0}")

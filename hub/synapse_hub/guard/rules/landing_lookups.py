@@ -18,7 +18,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import ref_lookups
 from synapse_hub.guard.rules.facts import Landing
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds
+from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds
 
 
 def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:

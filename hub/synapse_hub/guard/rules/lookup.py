@@ -24,7 +24,7 @@ from synapse_hub.guard.rules import (
 )
 from synapse_hub.guard.rules.facts import DroppedCommits, Fact, Finding, Operation, Privileged, Setting, Stash
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     Administers,
     Cleans,
     Commits,

@@ -14,7 +14,7 @@ from synapse_git.history.storage import selection
 from synapse_hub.guard.rules import git_dir_lookups, outside_folders
 from synapse_hub.guard.rules.facts import RemovedFolders, RemovedRepositories
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import Removes
+from synapse_hub.guard.shell.model.effects import Removes
 
 # Limits on the search. It goes breadth first, since repositories mostly lie near the top.
 _MAX_DIRECTORIES = 5000

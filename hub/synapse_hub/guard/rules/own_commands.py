@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from synapse_hub.guard.shell.command import Word, joined
-from synapse_hub.guard.shell.effects import Administers, Lands, Prepares, Step, Tidies, Unknown
-from synapse_hub.guard.shell.options import arguments
+from synapse_hub.guard.shell.model.command import Word, joined
+from synapse_hub.guard.shell.model.effects import Administers, Lands, Prepares, Step, Tidies, Unknown
+from synapse_hub.guard.shell.model.options import arguments
 
 ADOPT = "synapse-git adopt"
 COMMIT = "synapse-git commit"

@@ -16,8 +16,8 @@ from synapse_git.client.hook_protocol import AGENT_HOOK
 from synapse_hub.guard.rules.facts import ForeignProcess, SignalledProcesses
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.sessions.registry import top
-from synapse_hub.guard.shell import process_search
-from synapse_hub.guard.shell.effects import Signals
+from synapse_hub.guard.shell.model.effects import Signals
+from synapse_hub.guard.shell.processes import process_search
 
 
 def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[SignalledProcesses]:

@@ -9,7 +9,7 @@ from synapse_git.base import layout
 from synapse_git.repo import checkout, mainlines, refs
 from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.mainlines import Mainlines
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
     Effect,
     EndsPullRequest,

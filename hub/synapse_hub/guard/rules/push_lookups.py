@@ -13,7 +13,7 @@ from synapse_hub.guard.rules import own_commands, ref_lookups
 from synapse_hub.guard.rules.facts import PushToMain
 from synapse_hub.guard.rules.push_refspecs import HEADS, PushSettings, Update
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
     Commits,
     Configures,

@@ -40,7 +40,7 @@ from synapse_hub.guard.rules.facts import (
 )
 from synapse_hub.guard.rules.resolve import setting
 from synapse_hub.guard.rules.scene import Scene, listed_paths
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
     Commits,
     Discards,

@@ -16,7 +16,7 @@ from synapse_git.history.storage.records import FileState
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.facts import OWN, File
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import Writes
+from synapse_hub.guard.shell.model.effects import Writes
 
 
 def narrowed(scene: Scene, here: Checkout, effect: Writes, file: File, state: FileState) -> File:

@@ -17,9 +17,10 @@ from synapse_git.repo import checkout, git, git_config
 from synapse_hub.guard.rules import pull_request_ends
 from synapse_hub.guard.rules.sparse_checkouts import SparseCheckouts
 from synapse_hub.guard.rules.table import step_of
-from synapse_hub.guard.shell import new_worktrees
-from synapse_hub.guard.shell.command import Command, joined
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.git.git_words import invocation
+from synapse_hub.guard.shell.launchers import new_worktrees
+from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
     Configures,
     Effect,
@@ -38,8 +39,7 @@ from synapse_hub.guard.shell.effects import (
     Unknown,
     Writes,
 )
-from synapse_hub.guard.shell.git_words import invocation
-from synapse_hub.guard.shell.limits import Limit
+from synapse_hub.guard.shell.model.limits import Limit
 from synapse_hub.guard.shell.parser import read
 
 _MAX_ALIAS_DEPTH = 10

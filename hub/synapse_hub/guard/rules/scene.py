@@ -23,7 +23,7 @@ from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, AtWork, Owner, Place, owner_of
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions, top
-from synapse_hub.guard.shell.effects import Effect, Keeps, MovesBranch, MovesHead, Step
+from synapse_hub.guard.shell.model.effects import Effect, Keeps, MovesBranch, MovesHead, Step
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.work.work_owners import WorkOwners, changed_lately

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.rules.facts import File, Loss, NamedCommit, Owner, Return, StagedFile
-from synapse_hub.guard.shell.effects import Discards, Removes, Writes
+from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
 
 _MAX_NAMED_FILES = 5
 _MAX_NAMED_COMMITS = 3

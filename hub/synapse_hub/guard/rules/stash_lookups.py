@@ -10,7 +10,7 @@ from synapse_hub.guard.rules import file_lookups, stash_states
 from synapse_hub.guard.rules.facts import INHERITED, OWN, PERSON, Fact, File, Stash
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.rules.stash_states import Entry, Push
-from synapse_hub.guard.shell.effects import TakesStash
+from synapse_hub.guard.shell.model.effects import TakesStash
 
 
 def taken(scene: Scene, here: Checkout, effect: TakesStash) -> Iterator[Fact]:

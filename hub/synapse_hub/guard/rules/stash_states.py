@@ -13,7 +13,7 @@ from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import file_lookups, pathspecs
 from synapse_hub.guard.rules.scene import Scene, listed_paths
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
     Cleans,
     Commits,

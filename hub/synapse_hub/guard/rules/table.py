@@ -8,9 +8,13 @@ from collections.abc import Iterator
 from typing import assert_never
 
 from synapse_hub.guard.rules.own_commands import own_step
-from synapse_hub.guard.shell import new_worktrees
-from synapse_hub.guard.shell.command import Command
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.files.programs import SIGNALLERS, writes_besides
+from synapse_hub.guard.shell.git.forge_commands import forge_step
+from synapse_hub.guard.shell.git.git_command import git_step
+from synapse_hub.guard.shell.git.git_words import invocation
+from synapse_hub.guard.shell.launchers import new_worktrees
+from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.guard.shell.model.effects import (
     Administers,
     Cleans,
     Commits,
@@ -48,10 +52,6 @@ from synapse_hub.guard.shell.effects import (
     Unstages,
     Writes,
 )
-from synapse_hub.guard.shell.forge_commands import forge_step
-from synapse_hub.guard.shell.git_command import git_step
-from synapse_hub.guard.shell.git_words import invocation
-from synapse_hub.guard.shell.programs import SIGNALLERS, writes_besides
 
 
 def step_of(command: Command) -> Step:

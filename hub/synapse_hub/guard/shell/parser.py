@@ -17,26 +17,19 @@ from typing import NamedTuple
 from tree_sitter import Node
 
 from synapse_git.base.constants import MAX_COMMAND_CHARACTERS, MAX_COMMAND_STEPS, MAX_SHELL_DEPTH
-from synapse_hub.guard.shell import (
-    expansion,
-    file_changes,
-    find,
-    listings,
-    new_worktrees,
-    private_copies,
-    process_listings,
-    syntax,
-    text_filters,
-    wrappers,
-)
-from synapse_hub.guard.shell.command import Command, FileChange, Order, TooComplex, Word, joined, program_of
-from synapse_hub.guard.shell.disk import Disk, OutOfTime
-from synapse_hub.guard.shell.limits import Budget, Limit
-from synapse_hub.guard.shell.new_checkouts import made_checkout
-from synapse_hub.guard.shell.outputs import Output, output_of
-from synapse_hub.guard.shell.programs import READERS, SIGNALLERS, writes_besides
-from synapse_hub.guard.shell.scope import Scope
-from synapse_hub.guard.shell.syntax import Stage, text_of
+from synapse_hub.guard.shell.files import file_changes
+from synapse_hub.guard.shell.files.new_checkouts import made_checkout
+from synapse_hub.guard.shell.files.programs import READERS, SIGNALLERS, writes_besides
+from synapse_hub.guard.shell.language import expansion, syntax
+from synapse_hub.guard.shell.language.scope import Scope
+from synapse_hub.guard.shell.language.syntax import Stage, text_of
+from synapse_hub.guard.shell.launchers import new_worktrees, private_copies, wrappers
+from synapse_hub.guard.shell.model.command import Command, FileChange, Order, TooComplex, Word, joined, program_of
+from synapse_hub.guard.shell.model.disk import Disk, OutOfTime
+from synapse_hub.guard.shell.model.limits import Budget, Limit
+from synapse_hub.guard.shell.output import find, listings, text_filters
+from synapse_hub.guard.shell.output.outputs import Output, output_of
+from synapse_hub.guard.shell.processes import process_listings
 
 __all__ = ["Command", "TooComplex", "read"]
 

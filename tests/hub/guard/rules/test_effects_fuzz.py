@@ -18,8 +18,8 @@ from hypothesis import strategies as st
 
 from synapse_hub.guard.rules.resolve import expanded, settled
 from synapse_hub.guard.rules.table import endangered, step_of
-from synapse_hub.guard.shell import effects
-from synapse_hub.guard.shell.file_commands import describe, may_write
+from synapse_hub.guard.shell.files.file_commands import describe, may_write
+from synapse_hub.guard.shell.model import effects
 from synapse_hub.guard.shell.parser import TooComplex, read
 from tests.faults import scale
 

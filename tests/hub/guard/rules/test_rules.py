@@ -11,7 +11,7 @@ from synapse_hub.guard.rules import facts as f
 from synapse_hub.guard.rules import lookup, table
 from synapse_hub.guard.rules.decision import Allow, Ask, Deny, decide
 from synapse_hub.guard.rules.facts import OWN, PERSON, AtWork, Finding, Owner
-from synapse_hub.guard.shell import effects as e
+from synapse_hub.guard.shell.model import effects as e
 from synapse_hub.guard.shell.parser import read
 
 ANA = Owner("agent", "ana")

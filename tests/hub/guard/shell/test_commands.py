@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from synapse_hub.guard.shell.file_commands import describe, may_write
+from synapse_hub.guard.shell.files.file_commands import describe, may_write
 from synapse_hub.guard.shell.parser import TooComplex, read
 
 
@@ -191,7 +191,9 @@ BEYOND_A_LIMIT = {
 
 @pytest.mark.parametrize("limit", BEYOND_A_LIMIT)
 def test_a_line_beyond_a_limit_says_which(limit, top, monkeypatch):
-    monkeypatch.setattr("synapse_hub.guard.shell.limits._MAX_CPU_S", 30.0)  # a slow machine would hit that one first
+    monkeypatch.setattr(
+        "synapse_hub.guard.shell.model.limits._MAX_CPU_S", 30.0
+    )  # a slow machine would hit that one first
     with pytest.raises(TooComplex, match=limit):
         read(BEYOND_A_LIMIT[limit], str(top))
 

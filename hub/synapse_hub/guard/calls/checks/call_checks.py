@@ -28,7 +28,7 @@ from synapse_hub.guard.rules.enforcement import enforce
 from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss, Rewind
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.approvals import Approval, ApprovalBeforeCall
-from synapse_hub.guard.shell.effects import Discards, TakesStash, Unknown, Writes
+from synapse_hub.guard.shell.model.effects import Discards, TakesStash, Unknown, Writes
 from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 
 

@@ -22,7 +22,7 @@ from synapse_hub.guard.rules.facts import OWN
 from synapse_hub.guard.rules.own_commands import ADOPT
 from synapse_hub.guard.rules.scene import Scene
 from synapse_hub.guard.sessions.approvals import Approval
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell.model.effects import (
     EVERYTHING,
     Cleans,
     Commits,

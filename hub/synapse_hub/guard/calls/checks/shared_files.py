@@ -38,7 +38,7 @@ from synapse_hub.guard.rules import advice
 from synapse_hub.guard.rules.facts import Place, owner_of
 from synapse_hub.guard.rules.scene import Guard
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.shell.command import Command
+from synapse_hub.guard.shell.model.command import Command
 from synapse_hub.guard.work import named_paths
 
 # How long a write waits for its turn before it is denied.

@@ -19,7 +19,7 @@ from synapse_hub.guard.calls.intent.edit_preview import Overwrite
 from synapse_hub.guard.rules import file_lookups
 from synapse_hub.guard.rules.facts import Loss
 from synapse_hub.guard.rules.scene import Scene
-from synapse_hub.guard.shell.effects import Writes
+from synapse_hub.guard.shell.model.effects import Writes
 from synapse_hub.guard.work import named_paths
 
 # Other agents' lines are for `SharedFiles` and the claims to protect.

@@ -13,9 +13,11 @@ from synapse_git.base.constants import MAX_COMMAND_CHARACTERS
 from synapse_git.repo import checkout
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules import table
-from synapse_hub.guard.shell import parser, programs
-from synapse_hub.guard.shell.command import Command, TooComplex, joined
-from synapse_hub.guard.shell.effects import (
+from synapse_hub.guard.shell import parser
+from synapse_hub.guard.shell.files import programs
+from synapse_hub.guard.shell.launchers.wrappers import SHELLS
+from synapse_hub.guard.shell.model.command import Command, TooComplex, joined
+from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
     Commits,
     IfPath,
@@ -27,8 +29,7 @@ from synapse_hub.guard.shell.effects import (
     Step,
     Unknown,
 )
-from synapse_hub.guard.shell.options import arguments
-from synapse_hub.guard.shell.wrappers import SHELLS
+from synapse_hub.guard.shell.model.options import arguments
 
 _SHELL_SCRIPT = re.compile(r"#!.*\b(ba|da|k|z)?sh\b")
 _MAX_SCRIPTS = 10

@@ -9,7 +9,7 @@ from itertools import islice
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution.writing_steps import Scope, WritingStep
-from synapse_hub.guard.shell.command import Command, joined
+from synapse_hub.guard.shell.model.command import Command, joined
 from synapse_hub.guard.work import real_directories
 
 # How many of a step's paths are looked up on the disk.

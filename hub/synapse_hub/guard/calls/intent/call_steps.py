@@ -17,10 +17,10 @@ from synapse_hub.guard.calls.intent import purposes, script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.rules import table
-from synapse_hub.guard.shell import installers, programs
-from synapse_hub.guard.shell.command import Command, joined
-from synapse_hub.guard.shell.options import arguments
-from synapse_hub.guard.shell.wrappers import SHELLS
+from synapse_hub.guard.shell.files import installers, programs
+from synapse_hub.guard.shell.launchers.wrappers import SHELLS
+from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.guard.shell.model.options import arguments
 from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.named_paths import resolved
 

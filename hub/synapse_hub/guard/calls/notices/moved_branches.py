@@ -27,7 +27,7 @@ from synapse_hub.guard.calls.notices import commit_loss_reports
 from synapse_hub.guard.rules.facts import OWN
 from synapse_hub.guard.rules.scene import Guard, Scene
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.shell.effects import EndsPullRequest
+from synapse_hub.guard.shell.model.effects import EndsPullRequest
 from synapse_hub.guard.work import branch_logs
 
 _MAX_REMEMBERED_CALLS = 100

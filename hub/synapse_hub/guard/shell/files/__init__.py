@@ -1,0 +1,1 @@
+"""Which files a program writes, replaces or removes."""

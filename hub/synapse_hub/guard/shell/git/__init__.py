@@ -1,0 +1,1 @@
+"""The effects of ``git``, ``gh`` and ``glab``, read from their words."""

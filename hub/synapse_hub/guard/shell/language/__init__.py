@@ -1,0 +1,1 @@
+"""The shell's own language: its syntax, expansions and variables."""

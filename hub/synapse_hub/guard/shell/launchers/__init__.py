@@ -1,0 +1,1 @@
+"""Programs that start another command, and where that command runs."""

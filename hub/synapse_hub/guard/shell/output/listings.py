@@ -1,0 +1,240 @@
+"""The output of Git's queries about branches and changes, as in ``git branch | grep old | xargs git branch -D``.
+
+The line's command is not run. Its output is made up here from the branches and the status of a guarded checkout, as
+`checkout_state` reads them. The output of any other form, or in any other directory, is unknown.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterable, Sequence
+from fnmatch import fnmatchcase
+
+from synapse_git.base import layout, repo_paths
+from synapse_git.repo import git, refs
+from synapse_hub.guard.shell.files.programs import git_verb, only_reads
+from synapse_hub.guard.shell.git.git_words import GitWords, invocation
+from synapse_hub.guard.shell.model.command import Command, Word, joined
+from synapse_hub.guard.shell.model.limits import Limit
+from synapse_hub.guard.shell.output import checkout_state
+from synapse_hub.guard.shell.output.checkout_state import Branch, FileStatus, Untracked
+
+_MAX_LINES = 2000
+_MAX_WORDS = 20
+_BY_HISTORY = ("merged", "no-merged", "contains", "no-contains")
+_ATOM = re.compile(r"%\(([^()]*)\)")
+
+# From the words and the top of the checkout to the lines of the output. None if they are unknown.
+_Listing = Callable[[GitWords, str], list[str] | None]
+
+
+def output_of(command: Command, earlier: Sequence[Command]) -> Word:
+    """None if it is unknown. ``earlier``: the commands of the line before this one.
+
+    Raises: CheckoutError, TooComplex.
+    """
+    called = invocation(command)
+    words = GitWords(called, ())
+    if words.verb not in _LISTINGS or len(command.words) > _MAX_WORDS or None in command.words:
+        return None
+    listing, options = _LISTINGS[words.verb]
+    if called.elsewhere or called.settings or {*called.options} - {"--no-pager"} or not words.options <= options:
+        return None
+    root = layout.root_around(os.path.realpath(called.directory)) if os.path.isdir(called.directory) else ""
+    if not root or not layout.guarded_root(root):
+        return None
+    writing = [before for before in earlier if git_verb(before) and not only_reads(before)]
+    if writing and (listing is not _branches or words.has(*_BY_HISTORY, "show-current")):
+        return None  # Git will have changed the answer by then
+    for word in (*words.operands, words.value("format")):
+        Limit.WILDCARD.check(len(word or ""))
+    try:
+        lines = listing(words, root)
+    except git.GitFailed:  # the line's own command will fail too
+        return None
+    if lines is None or len(lines) > _MAX_LINES:
+        return None
+    text = "".join(line + ("\0" if words.has("z") else "\n") for line in lines)
+    for before in writing if words.verb == "branch" else ():
+        text = _after_switch(text, GitWords(invocation(before), ()))
+    return text
+
+
+# ---- branches ----
+
+
+def _branches(words: GitWords, root: str) -> list[str] | None:
+    """``git branch`` and ``git for-each-ref refs/heads``."""
+    current = refs.branch(layout.git_dir_of(root))
+    if words.has("show-current"):
+        return [current] if current else []
+    patterns = [*map(str, words.operands)]
+    if words.verb == "branch" and patterns and not words.has("list", "l", *_BY_HISTORY):
+        return None  # it makes a branch
+    if words.verb == "for-each-ref" and {pattern.split("/")[:2] == ["refs", "heads"] for pattern in patterns} != {True}:
+        return None
+    commits = {name: git.commit_id(root, words.value(name) or "HEAD") for name in _BY_HISTORY if words.has(name)}
+    if not all(commits.values()) or any(words.count(name) > 1 for name in commits):
+        return None
+    tracks = words.has("v", "verbose") or "upstream" in words.value("format")
+    branches = checkout_state.branches(root, commits, tracks=tracks)
+    if patterns:
+        branches = [branch for branch in branches if any(_names(words.verb, pattern, branch) for pattern in patterns)]
+    if words.has("format") or words.verb == "for-each-ref":
+        return _formatted(words.value("format") or "%(objectname) commit\t%(refname)", branches)
+    width = max((len(branch.name) for branch in branches), default=0)
+    return [_branch_line(branch, current, words.count("v", "verbose"), width) for branch in branches]
+
+
+def _names(verb: str, pattern: str, branch: Branch) -> bool:
+    if verb == "branch":
+        return fnmatchcase(branch.name, pattern)
+    ref = f"refs/heads/{branch.name}"
+    matches = ref.count("/") == pattern.count("/") and fnmatchcase(ref, pattern)
+    return matches or repo_paths.covers(pattern.rstrip("/"), ref)
+
+
+def _formatted(form: str, branches: Iterable[Branch]) -> list[str] | None:
+    parts = _ATOM.split(form)
+    lines = []
+    for branch in branches:
+        atoms = {
+            "objectname": branch.commit,
+            "refname": f"refs/heads/{branch.name}",
+            "refname:short": branch.name,
+            "upstream:short": branch.upstream,
+            "upstream:track": branch.track and f"[{branch.track}]",
+        }
+        if "%" in "".join(parts[::2]) or not atoms.keys() >= {*parts[1::2]}:
+            return None
+        lines.append("".join(atoms[part] if at % 2 else part for at, part in enumerate(parts)))
+    return lines
+
+
+def _branch_line(branch: Branch, current: str, verbosity: int, width: int) -> str:
+    mark = "*" if branch.name == current else "+" if branch.worktree else " "
+    if not verbosity:
+        return f"{mark} {branch.name}"
+    worktree = f"({branch.worktree}) " if mark == "+" and verbosity > 1 else ""
+    tracking = ": ".join(filter(None, (branch.upstream if verbosity > 1 else "", branch.track)))
+    return f"{mark} {branch.name:{width}} {branch.commit[:7]} {worktree}{tracking and f'[{tracking}] '}{branch.subject}"
+
+
+def _after_switch(listing: str, words: GitWords) -> str:
+    """Move the asterisk of ``git branch`` if ``words`` switch to one of the branches."""
+    if words.verb not in ("switch", "checkout") or len(words.operands) != 1:
+        return listing
+    line = rf"(?m)^[* ] (?={re.escape(words.revision(0)[: len(listing)])}( |$))"
+    return re.sub(line, "* ", re.sub(r"(?m)^\* ", "  ", listing)) if re.search(line, listing) else listing
+
+
+def _merge_base(words: GitWords, root: str) -> list[str] | None:
+    commits = [git.commit_id(root, word or "") for word in words.operands]
+    return checkout_state.merge_base(root, *commits) if len(commits) == 2 and all(commits) else None
+
+
+def _rev_parse(words: GitWords, root: str) -> list[str] | None:
+    git_dir = layout.git_dir_of(root)
+    relative = git_dir == f"{os.path.realpath(words.directory)}/.git" and words.value("path-format") != "absolute"
+    match [*words.options - {"path-format"}], words.operands:
+        case ["git-dir" | "git-common-dir"], [] if relative:
+            return [".git"]
+        case ["git-dir" | "absolute-git-dir"], []:
+            return [git_dir]
+        case ["git-common-dir"], []:
+            return [layout.common_dir(git_dir)]
+        case ["abbrev-ref"], ["HEAD"]:
+            return [refs.branch(git_dir) or "HEAD"]
+        case [] | ["short"], [str(revision)] if commit := git.commit_id(root, revision):
+            return [commit[:7] if words.has("short") else commit]
+    return None
+
+
+# ---- changed files ----
+
+
+def _diff(words: GitWords, root: str) -> list[str] | None:
+    """Only between the files, the index and HEAD."""
+    revisions = words.operands[: words.before_separator]
+    if not words.has("name-only") or revisions not in ([], ["HEAD"]):
+        return None
+    files = _selected(words, root, checkout_state.files(root, Untracked.NONE), words.operands[len(revisions) :])
+    wanted = words.value("diff-filter")
+    if files is None or wanted != wanted.upper():
+        return None
+    paths = []
+    for file in files:
+        if words.has("cached", "staged"):
+            letter = file.staged
+        elif revisions:
+            letter = "D" if file.unstaged == "D" else file.staged.strip() or file.unstaged
+        else:
+            letter = file.unstaged
+        if letter != " " and letter in (wanted or letter):
+            paths.append(file.path)
+    return _from_directory(words, root, paths) if words.has("relative") else _quoted(words, paths)
+
+
+def _ls_files(words: GitWords, root: str) -> list[str] | None:
+    letters = ""
+    untracked = Untracked.NONE
+    if words.has("o", "others"):
+        letters = "?!"
+        untracked = Untracked.FILES if words.has("exclude-standard") else Untracked.IGNORED_TOO
+    letters += "MTDAU" if words.has("m", "modified") else "D" if words.has("d", "deleted") else ""
+    if not letters or (files := _selected(words, root, checkout_state.files(root, untracked), words.operands)) is None:
+        return None
+    return _from_directory(words, root, sorted(file.path for file in files if file.unstaged in letters))
+
+
+def _status(words: GitWords, root: str) -> list[str] | None:
+    """The short form differs from the porcelain form only in a subdirectory."""
+    is_short = words.has("s", "short") and os.path.samefile(words.directory, root)
+    if words.operands or not (is_short or words.has("porcelain")) or words.value("porcelain") not in ("", "v1"):
+        return None
+    mode = (words.value("u", "untracked-files") or "all") if words.has("u", "untracked-files") else "normal"
+    if not (untracked := {"no": Untracked.NONE, "normal": Untracked.DIRECTORIES, "all": Untracked.FILES}.get(mode)):
+        return None
+    lines = []
+    for file in checkout_state.files(root, untracked):
+        paths = (f'"{path}"' if re.search(r'[\x00- "\\]', path) else path for path in (file.source, file.path) if path)
+        lines.append(f"{file.staged}{file.unstaged} {' -> '.join(paths)}")
+    return lines
+
+
+def _selected(words: GitWords, root: str, files: list[FileStatus], specs: Sequence[Word]) -> list[FileStatus] | None:
+    if not specs:
+        return files
+    if any(not spec or spec.startswith(":") for spec in specs):
+        return None
+    patterns = [joined(os.path.realpath(words.directory), spec or "") for spec in specs]
+    full = ((file, f"{root}/{file.path}") for file in files)
+    return [
+        file
+        for file, path in full
+        if any(repo_paths.covers(pattern, path) or fnmatchcase(path, pattern) for pattern in patterns)
+    ]
+
+
+def _from_directory(words: GitWords, root: str, paths: Iterable[str]) -> list[str]:
+    """Those of ``paths`` below the command's directory, relative to that."""
+    prefix = f"{os.path.realpath(words.directory)}/".removeprefix(f"{root}/")
+    return _quoted(words, (path.removeprefix(prefix) for path in paths if path.startswith(prefix)))
+
+
+def _quoted(words: GitWords, paths: Iterable[str]) -> list[str]:
+    """Git quotes an odd name, which then names no file. Its exact escapes do not matter."""
+    return [f'"{path!r}"' if re.search(r'[\x00-\x1f"\\]', path) and not words.has("z") else path for path in paths]
+
+
+# By verb: its function, and the options that it understands.
+_LISTINGS: dict[str, tuple[_Listing, set[str]]] = {
+    "branch": (_branches, {*_BY_HISTORY, "format", "l", "list", "v", "verbose", "no-color", "show-current"}),
+    "diff": (_diff, {"name-only", "cached", "staged", "diff-filter", "relative", "z"}),
+    "for-each-ref": (_branches, {*_BY_HISTORY, "format"}),
+    "ls-files": (_ls_files, {"m", "modified", "o", "others", "d", "deleted", "exclude-standard", "z"}),
+    "merge-base": (_merge_base, set()),
+    "rev-parse": (_rev_parse, {"git-dir", "git-common-dir", "absolute-git-dir", "path-format", "abbrev-ref", "short"}),
+    "status": (_status, {"porcelain", "s", "short", "u", "untracked-files"}),
+}

@@ -1,0 +1,201 @@
+"""The output of the simple filters that stand between a listing and ``xargs``. The programs are not run."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from itertools import groupby
+from operator import eq, ge, gt, le, lt, ne
+
+from synapse_hub.guard.shell.model import regex
+from synapse_hub.guard.shell.model.command import Word, program_of
+from synapse_hub.guard.shell.model.disk import Disk, OutOfTime
+from synapse_hub.guard.shell.model.options import Arguments, arguments
+from synapse_hub.guard.shell.model.regex import Regex, Unsupported
+
+_MAX_LINES = 2000
+_MAX_LINE_CHARACTERS = 1000
+_SED = re.compile(r"s/(?P<old>[^/]+)/(?P<new>[^/&\\]{0,100})/(?P<all>g?)|/(?P<pattern>[^/]+)/(?P<keeps>!?)d")
+_AWK = re.compile(r" *(?P<conditions>[^{]*?) *\{ *print \$(?P<field>[1-9]|NF);? *\} *")
+_AWK_ROW_NUMBER = re.compile(r"NR *(?P<operator>[<>]=?|[=!]=) *(?P<number>\d{1,8})")
+_AWK_MATCH = re.compile(r"(\$(?P<field>[1-9]|NF) *(?=!?~))?(?P<negated>!?)(?(field)~ *)/(?P<pattern>[^/]+)/")
+_AWK_EQUALITY = re.compile(r'\$(?P<field>[1-9]|NF) *(?P<operator>[=!]=) *"(?P<text>[^"\\]*)"')
+_COMPARISONS = {"<": lt, "<=": le, ">": gt, ">=": ge, "==": eq, "!=": ne}
+_RANGE = re.compile(r"(?P<first>[1-9]\d{0,3})(?P<dash>-(?P<last>\d{1,4})?)?")
+
+# Raises: Unsupported, OutOfTime.
+_Filter = Callable[[Arguments, list[str], Disk], list[str]]
+
+
+def output_of(words: Sequence[str], stdin: Callable[[], Word], disk: Disk) -> Word:
+    """None if it is unknown: another program or form, a file as input, or too much text."""
+    program = program_of([*words[:1]])
+    if program not in _FILTERS:
+        return None
+    apply, flags, valued = _FILTERS[program]
+    given = arguments([_as_count(word) if program in ("head", "tail") else word for word in words[1:]], valued)
+    if not given.options <= {*flags.split(), *valued.split()} or words.count("-e") > 1:
+        return None
+    text = stdin()
+    if text is None or text.count("\n") > _MAX_LINES or "\0" in text:
+        return None
+    lines = text.removesuffix("\n").split("\n") if text else []
+    if any(len(line) > _MAX_LINE_CHARACTERS for line in lines):
+        return None
+    if program == "egrep":
+        given.options.add("E")
+    try:
+        return "".join(f"{line}\n" for line in apply(given, lines, disk))
+    except (Unsupported, OutOfTime):
+        return None
+
+
+def _as_count(word: str) -> str:
+    return f"-n{word[1:]}" if re.fullmatch(r"-\d+", word) else word
+
+
+def _operand(given: Arguments, *more: Word) -> str:
+    """The only one. Another would be a file to read."""
+    match [*more, *given.operands]:
+        case [str(operand)]:
+            return operand
+    raise Unsupported
+
+
+def _parsed(form: re.Pattern[str], text: Word) -> re.Match[str]:
+    if not (parts := form.fullmatch(text or "")):
+        raise Unsupported
+    return parts
+
+
+def _grep(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
+    pattern = _operand(given, given.value("e")) if given.has("e") else _operand(given)
+    extended = given.has("E", "F")
+    if given.has("F"):
+        pattern = regex.literal(pattern)
+    if given.has("i"):
+        if re.search(r"\\[A-Z]|\[", pattern):
+            raise Unsupported
+        pattern = pattern.lower()
+    if given.has("x", "w"):
+        around = "^({})$" if given.has("x") else r"(^|\W)({})(\W|$)"
+        pattern = (around if extended else re.sub(r"[()|]", r"\\\g<0>", around)).format(pattern)
+    wanted = Regex(pattern, disk.check_time, extended=extended)
+    return [line for line in lines if wanted.occurs_in(line.lower() if given.has("i") else line) != given.has("v")]
+
+
+def _sed(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
+    script = _parsed(_SED, _operand(given))
+    wanted = Regex(script["old"] or script["pattern"], disk.check_time, extended=given.has("E", "r"))
+    if script["pattern"]:
+        return [line for line in lines if wanted.occurs_in(line) == bool(script["keeps"])]
+    return [_substituted(line, wanted, script["new"], everywhere=bool(script["all"])) for line in lines]
+
+
+def _substituted(line: str, wanted: Regex, new: str, *, everywhere: bool) -> str:
+    kept = []
+    position = 0
+    for start, end in wanted.spans(line):
+        kept.append(line[position:start])
+        position = end
+        if not everywhere:
+            break
+    return new.join([*kept, line[position:]])
+
+
+def _awk(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
+    script = _parsed(_AWK, _operand(given))
+    rows = list(enumerate(lines, 1))
+    for condition in script["conditions"].split("&&") if script["conditions"] else ():
+        holds = _awk_condition(condition.strip(), disk)
+        rows = [(number, line) for number, line in rows if holds(number, line)]
+    return [_awk_field(line, script["field"]) for _, line in rows]
+
+
+def _awk_condition(text: str, disk: Disk) -> Callable[[int, str], bool]:
+    """A test of a line's number and text."""
+    if by_number := _AWK_ROW_NUMBER.fullmatch(text):
+        return lambda number, _: _COMPARISONS[by_number["operator"]](number, int(by_number["number"]))
+    if by_text := _AWK_EQUALITY.fullmatch(text):
+        return lambda _, line: _COMPARISONS[by_text["operator"]](_awk_field(line, by_text["field"]), by_text["text"])
+    search = _parsed(_AWK_MATCH, text)
+    wanted = Regex(search["pattern"], disk.check_time, extended=True)
+    return lambda _, line: wanted.occurs_in(_awk_field(line, search["field"])) != bool(search["negated"])
+
+
+def _awk_field(line: str, field: str | None) -> str:
+    """``field``: a number or ``NF``; None for the whole line."""
+    if field is None:
+        return line
+    fields = re.findall(r"[^ \t]+", line)
+    return "".join(fields[-1:] if field == "NF" else fields[int(field) - 1 : int(field)])
+
+
+def _cut(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    bounds = _parsed(_RANGE, given.value("c", "f"))
+    last = bounds["last"] if bounds["dash"] else bounds["first"]
+    part = slice(int(bounds["first"]) - 1, int(last) if last else None)
+    delimiter = given.value("d") or "\t"
+    if given.operands or len(delimiter) > 1:
+        raise Unsupported
+    if given.has("c"):
+        return [line[part] for line in lines]
+    return [delimiter.join(line.split(delimiter)[part]) if delimiter in line else line for line in lines]
+
+
+def _count(given: Arguments) -> str:
+    count = given.value("n") or "10"
+    if given.operands or not re.fullmatch(r"\+?[1-9]\d{0,8}", count):
+        raise Unsupported
+    return count
+
+
+def _head(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    return lines[: int(_count(given))]
+
+
+def _tail(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    count = _count(given)
+    return lines[int(count) - 1 :] if count.startswith("+") else lines[-int(count) :]
+
+
+def _sort(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    if given.operands:
+        raise Unsupported
+    kept = {*lines} if given.has("u") else lines
+    if not given.has("n"):
+        return sorted(kept, reverse=given.has("r"))
+    if not all(line.isascii() and line.isdecimal() for line in lines):
+        raise Unsupported
+    return sorted(kept, key=int, reverse=given.has("r"))
+
+
+def _uniq(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    if given.operands:
+        raise Unsupported
+    return [line for line, _repeats in groupby(lines)]
+
+
+def _tr(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    characters = _operand(given)
+    if len(given.options) != 1 or not characters or not {*characters}.isdisjoint("\\-[\n"):
+        raise Unsupported
+    if given.has("s"):
+        repeated = re.compile(rf"([{re.escape(characters)}])\1+")
+        return [repeated.sub(r"\1", line) for line in lines]
+    table = dict.fromkeys(map(ord, characters))
+    return [line.translate(table) for line in lines]
+
+
+# By program: its function, its options without a value, and those with one.
+_FILTERS: dict[str, tuple[_Filter, str, str]] = {
+    **dict.fromkeys(("grep", "egrep"), (_grep, "v E F i w x", "e")),
+    "awk": (_awk, "", ""),
+    "cut": (_cut, "", "c d f"),
+    "head": (_head, "", "n"),
+    "sed": (_sed, "E r", ""),
+    "sort": (_sort, "r u n", ""),
+    "tail": (_tail, "", "n"),
+    "tr": (_tr, "d s", ""),
+    "uniq": (_uniq, "", ""),
+}

@@ -1,0 +1,1 @@
+"""Which processes a command lists or signals."""
