@@ -4,8 +4,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from synapse_hub.guard.rules import resolve
-from synapse_hub.guard.rules.table import step_of
+from synapse_hub.guard.rules.commands import resolve
+from synapse_hub.guard.rules.commands.table import step_of
 from synapse_hub.guard.shell.model.effects import Removes, Unknown
 from synapse_hub.guard.shell.parser import read
 from tests.faults.scale import variants

@@ -54,7 +54,7 @@ from synapse_hub.guard.claims.publishing import Publisher
 from synapse_hub.guard.claims.upkeep import ClaimUpkeep
 from synapse_hub.guard.git.change_checks import ChangeChecks
 from synapse_hub.guard.git.git_hooks import GitHooks
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
 from synapse_hub.guard.transport import hook_call, receipts

@@ -29,7 +29,7 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.dialects import dialect_of, short_denials
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, UnknownSender, decode, encode
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import terminals
 from synapse_hub.guard.shell.parser import TooComplex
 from synapse_hub.guard.transport import receipts

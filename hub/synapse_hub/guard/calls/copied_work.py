@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from synapse_git.history.storage.records import FileState
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 

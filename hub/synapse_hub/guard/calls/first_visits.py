@@ -18,7 +18,7 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.repo import config_places, git, setup_scope
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
-from synapse_hub.guard.rules import table
+from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.files import programs
 from synapse_hub.guard.shell.files.new_checkouts import made_checkout

@@ -41,7 +41,7 @@ from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.work import sync_points

@@ -18,7 +18,7 @@ from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, MAX_HOOK_PA
 from synapse_git.base.layout import guarded_root
 from synapse_hub.guard.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, decode, encode
-from synapse_hub.guard.rules import table
+from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.shell.model.effects import Removes, Unknown, Writes
 from synapse_hub.guard.shell.parser import TooComplex, read
 

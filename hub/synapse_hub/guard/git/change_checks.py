@@ -20,10 +20,11 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.git import committed_corrections, refusal_text, running_commit
 from synapse_hub.guard.git.refusal_text import Refused
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import advice, commit_lookups, stakes
-from synapse_hub.guard.rules.decision import Allow, Ask, Verdict, advises_own_lines, decide, kept_out
-from synapse_hub.guard.rules.facts import PERSON, Commit, Finding, Place
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.files import commit_lookups
+from synapse_hub.guard.rules.model.facts import PERSON, Commit, Finding, Place
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.verdicts import advice, stakes
+from synapse_hub.guard.rules.verdicts.decision import Allow, Ask, Verdict, advises_own_lines, decide, kept_out
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.shell.model.effects import CommitOptions

@@ -12,8 +12,8 @@ from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import index_entries
-from synapse_hub.guard.rules.facts import PERSON, Commit
-from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.rules.model.facts import PERSON, Commit
+from synapse_hub.guard.rules.model.scene import Scene
 
 _MAX_FILES = 20
 _MAX_RANGES = 10

@@ -19,7 +19,7 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.git import refusal_text, running_commit
 from synapse_hub.guard.git.change_checks import override_reason
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall

@@ -20,11 +20,11 @@ from synapse_hub.guard.git import refusal_text, running_commit
 from synapse_hub.guard.git.change_checks import ChangeChecks, override_reason
 from synapse_hub.guard.git.earlier_work_check import EarlierWorkCheck
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import push_lookups, ref_lookups
-from synapse_hub.guard.rules.decision import Deny, decide
-from synapse_hub.guard.rules.enforcement import enforce
-from synapse_hub.guard.rules.facts import PERSON, DroppedCommits, Fact, Finding, Place, StaleIndex
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.branches import push_lookups, ref_lookups
+from synapse_hub.guard.rules.model.facts import PERSON, DroppedCommits, Fact, Finding, Place, StaleIndex
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.verdicts.decision import Deny, decide
+from synapse_hub.guard.rules.verdicts.enforcement import enforce
 from synapse_hub.guard.sessions import authors
 from synapse_hub.guard.sessions.approvals import Approval, ApprovalWithinCall
 from synapse_hub.guard.sessions.authors import Author

@@ -12,8 +12,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.reset_reverts import Reverted
-from synapse_hub.guard.rules.advice import commit_lines, git_only_options, message, with_options
-from synapse_hub.guard.rules.facts import Place
+from synapse_hub.guard.rules.model.facts import Place
+from synapse_hub.guard.rules.verdicts.advice import commit_lines, git_only_options, message, with_options
 from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.work.git_operation import Operation
 

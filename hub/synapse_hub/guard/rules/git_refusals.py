@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules import pathspecs
-from synapse_hub.guard.rules.scene import Scene, listed_paths
+from synapse_hub.guard.rules.model import pathspecs
+from synapse_hub.guard.rules.model.scene import Scene, listed_paths
 from synapse_hub.guard.shell.model.effects import (
     Commits,
     Configures,

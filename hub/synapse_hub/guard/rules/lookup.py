@@ -8,22 +8,14 @@ from dataclasses import replace
 from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules import (
-    commit_lookups,
-    file_lookups,
-    git_dir_lookups,
-    git_refusals,
-    landing_lookups,
-    other_repositories,
-    process_lookups,
-    push_lookups,
-    ref_lookups,
-    resolve,
-    stash_lookups,
-    unbranched_commits,
-)
-from synapse_hub.guard.rules.facts import DroppedCommits, Fact, Finding, Operation, Privileged, Setting, Stash
-from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.rules import git_refusals, process_lookups
+from synapse_hub.guard.rules.branches import landing_lookups, push_lookups, ref_lookups
+from synapse_hub.guard.rules.commands import resolve
+from synapse_hub.guard.rules.files import commit_lookups, file_lookups, git_dir_lookups, other_repositories
+from synapse_hub.guard.rules.head import unbranched_commits
+from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, Finding, Operation, Privileged, Setting, Stash
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.stash import stash_lookups
 from synapse_hub.guard.shell.model.effects import (
     Administers,
     Cleans,

@@ -13,8 +13,8 @@ from synapse_git.agents.agent_names import AgentSession
 from synapse_git.agents.programs import program_of
 from synapse_git.base import processes
 from synapse_git.client.hook_protocol import AGENT_HOOK
-from synapse_hub.guard.rules.facts import ForeignProcess, SignalledProcesses
-from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.rules.model.facts import ForeignProcess, SignalledProcesses
+from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.shell.model.effects import Signals
 from synapse_hub.guard.shell.processes import process_search

@@ -7,10 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from synapse_git.history.lines.writers import Writer
-from synapse_hub.guard.rules import facts as f
-from synapse_hub.guard.rules import lookup, table
-from synapse_hub.guard.rules.decision import Allow, Ask, Deny, decide
-from synapse_hub.guard.rules.facts import OWN, PERSON, AtWork, Finding, Owner
+from synapse_hub.guard.rules import lookup
+from synapse_hub.guard.rules.commands import table
+from synapse_hub.guard.rules.model import facts as f
+from synapse_hub.guard.rules.model.facts import OWN, PERSON, AtWork, Finding, Owner
+from synapse_hub.guard.rules.verdicts.decision import Allow, Ask, Deny, decide
 from synapse_hub.guard.shell.model import effects as e
 from synapse_hub.guard.shell.parser import read
 

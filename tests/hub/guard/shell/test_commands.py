@@ -191,9 +191,8 @@ BEYOND_A_LIMIT = {
 
 @pytest.mark.parametrize("limit", BEYOND_A_LIMIT)
 def test_a_line_beyond_a_limit_says_which(limit, top, monkeypatch):
-    monkeypatch.setattr(
-        "synapse_hub.guard.shell.model.limits._MAX_CPU_S", 30.0
-    )  # a slow machine would hit that one first
+    # A slow machine would hit this limit first.
+    monkeypatch.setattr("synapse_hub.guard.shell.model.limits._MAX_CPU_S", 30.0)
     with pytest.raises(TooComplex, match=limit):
         read(BEYOND_A_LIMIT[limit], str(top))
 

@@ -22,11 +22,15 @@ from synapse_hub.guard.claims import holders
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import is_decided
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import advice, file_lookups, git_dir_lookups, lookup, resolve, stash_states
-from synapse_hub.guard.rules.decision import Allow, Ask, Deny, Verdict, at_stake, decide
-from synapse_hub.guard.rules.enforcement import enforce
-from synapse_hub.guard.rules.facts import Claimed, Finding, ForeignWorktree, Loss, Rewind
-from synapse_hub.guard.rules.scene import Guard, Scene
+from synapse_hub.guard.rules import lookup
+from synapse_hub.guard.rules.commands import resolve
+from synapse_hub.guard.rules.files import file_lookups, git_dir_lookups
+from synapse_hub.guard.rules.model.facts import Claimed, Finding, ForeignWorktree, Loss, Rewind
+from synapse_hub.guard.rules.model.scene import Guard, Scene
+from synapse_hub.guard.rules.stash import stash_states
+from synapse_hub.guard.rules.verdicts import advice
+from synapse_hub.guard.rules.verdicts.decision import Allow, Ask, Deny, Verdict, at_stake, decide
+from synapse_hub.guard.rules.verdicts.enforcement import enforce
 from synapse_hub.guard.sessions.approvals import Approval, ApprovalBeforeCall
 from synapse_hub.guard.shell.model.effects import Discards, TakesStash, Unknown, Writes
 from synapse_hub.guard.work.refused_sweeps import RefusedSweeps

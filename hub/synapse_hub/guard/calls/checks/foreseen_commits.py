@@ -18,9 +18,9 @@ from synapse_hub.guard.calls.records.staging_notes import GitSteps
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.git import refusal_text
 from synapse_hub.guard.git.change_checks import ChangeChecks
-from synapse_hub.guard.rules.facts import OWN
-from synapse_hub.guard.rules.own_commands import ADOPT
-from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.rules.commands.own_commands import ADOPT
+from synapse_hub.guard.rules.model.facts import OWN
+from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.model.effects import (
     EVERYTHING,

@@ -11,8 +11,8 @@ from synapse_git.agents import agent_tasks
 from synapse_git.base.bounded import trim
 from synapse_git.history.storage.records import FileState
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules import autostashes
-from synapse_hub.guard.rules.scene import Scene
+from synapse_hub.guard.rules.head import autostashes
+from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.sessions.registry import top
 
 _MAX_SESSIONS = 1000

@@ -34,9 +34,9 @@ from synapse_hub.guard.claims.claim_passing import ClaimPassing
 from synapse_hub.guard.claims.line_claims import certain_agents
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules import advice
-from synapse_hub.guard.rules.facts import Place, owner_of
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.facts import Place, owner_of
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.verdicts import advice
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.shell.model.command import Command
 from synapse_hub.guard.work import named_paths

@@ -12,7 +12,7 @@ from synapse_git.base import files
 from synapse_git.base.constants import MAX_COMMAND_CHARACTERS
 from synapse_git.repo import checkout
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.rules import table
+from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.shell import parser
 from synapse_hub.guard.shell.files import programs
 from synapse_hub.guard.shell.launchers.wrappers import SHELLS

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from synapse_git.base import texts
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.rules import own_commands, resolve, table
+from synapse_hub.guard.rules.commands import own_commands, resolve, table
 from synapse_hub.guard.shell.files import file_commands, programs
 from synapse_hub.guard.shell.files.file_commands import Writes
 from synapse_hub.guard.shell.model.command import Command

@@ -16,7 +16,7 @@ from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, 
 from synapse_hub.guard.calls.intent import purposes, script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
-from synapse_hub.guard.rules import table
+from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.shell.files import installers, programs
 from synapse_hub.guard.shell.launchers.wrappers import SHELLS
 from synapse_hub.guard.shell.model.command import Command, joined

@@ -19,7 +19,7 @@ from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.notices import introduction, worktree_notices
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 
 # What a session hears of at its start.
 _MOST_OTHERS, _MOST_PATHS = 3, 3

@@ -12,7 +12,7 @@ from synapse_hub.core import notices
 from synapse_hub.core.events import ForeignEditSeen
 from synapse_hub.core.messages import Message
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 
 _MAX_ENTRIES = 50
 

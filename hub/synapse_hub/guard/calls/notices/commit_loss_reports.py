@@ -10,7 +10,7 @@ from synapse_git.views import lost_commits
 from synapse_git.views.lost_commits import LostCommits
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import CommitsDropped
 
 

@@ -21,7 +21,7 @@ from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.service.conflict_watch import ConflictWatch
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 
 _RECENT_S = 600.0
 

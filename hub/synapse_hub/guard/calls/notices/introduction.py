@@ -10,7 +10,7 @@ from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 
 _KEY = "introduction"
 _MAX_SESSIONS = 3

@@ -22,7 +22,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import ForeignEditSeen, Holder
 from synapse_hub.guard.calls.checks.shared_files import other_live_agents
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import Rewritten, TouchedUp
 
 ONLY_TOGETHER = "The changes of both of you in that file can only be committed together."

@@ -19,7 +19,7 @@ from synapse_git.history.storage import location
 from synapse_git.history.storage.records import COMMIT_REWRITE
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.git_objects import GitObjects
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 
 _PUT_BACK = "It was put back at once"

@@ -13,8 +13,8 @@ from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import refs
 from synapse_git.views import stashed_work
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules import stakes
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.verdicts import stakes
 from synapse_hub.guard.work import prompts
 from synapse_hub.watch.repository_history import RepositoryHistory
 

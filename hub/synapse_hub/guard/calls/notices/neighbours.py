@@ -16,7 +16,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.notices import loss_wording
 from synapse_hub.guard.calls.notices.changed_files import ChangedFiles
 from synapse_hub.guard.claims import rejections
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_files import Bookmark
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.work.work_owners import changed_lately

@@ -20,7 +20,7 @@ from synapse_hub.guard.claims import after_undo
 from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.claims.publishing import Publisher
 from synapse_hub.guard.dialects.agent_event import Dialect, Moment
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import mail_delivery, tokens
 from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.work import prompts, sync_points

@@ -13,7 +13,7 @@ from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.notices import commit_loss_reports, line_notices, loss_wording
 from synapse_hub.guard.claims import after_undo, move_notices
-from synapse_hub.guard.rules.scene import Guard
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import notice_kinds as kinds
 from synapse_hub.guard.sessions.notices import Worded
 

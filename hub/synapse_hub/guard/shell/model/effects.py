@@ -1,7 +1,7 @@
 """What a command does, as far as it can hurt somebody: a closed set of values.
 
-`rules.table` makes them from a command's words, `rules.resolve` settles those that depend on the repository, and
-`rules.decision` judges what the look-ups find for them.
+`rules.commands.table` makes them from a command's words, `rules.commands.resolve` settles those that depend on the
+repository, and `rules.verdicts.decision` judges what the look-ups find for them.
 """
 
 from __future__ import annotations
@@ -406,7 +406,7 @@ InCheckout: TypeAlias = (
 Unsettled: TypeAlias = (
     IfPath | IfConfigured | IfTurnedOff | RemovesWorktree | EndsPullRequest | Sparsifies | Tidies | Prepares | RunsAlias
 )
-"""`rules.resolve` replaces these with others."""
+"""`rules.commands.resolve` replaces these with others."""
 Effect: TypeAlias = (
     InCheckout | Unsettled | Writes | Removes | Commits | Requires | Keeps | Signals | Administers | Lands | Unknown
 )

@@ -6,7 +6,7 @@ from synapse_git.history.attribution.writing_steps import Purpose
 from synapse_git.history.lines.writers import CallKind
 from synapse_hub.guard.calls.intent import call_kinds, purposes
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.rules import table
+from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.shell.parser import read
 
 WRITERS = [

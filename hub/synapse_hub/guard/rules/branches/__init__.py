@@ -1,0 +1,1 @@
+"""Whose work is at stake when a branch is moved, landed or pushed."""

@@ -1,0 +1,121 @@
+"""Does it need the person's yes when an agent brings a branch to main, by `land` or by hand?"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+
+from synapse_git.base.errors import CheckoutError, UsageError
+from synapse_git.landing import selection
+from synapse_git.landing.destinations import local_base
+from synapse_git.landing.destinations.remote_view import RemoteView
+from synapse_git.landing.destinations.routing import Router
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.stages import permission
+from synapse_git.repo import git, guard_settings, mainlines, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.branches import ref_lookups
+from synapse_hub.guard.rules.model.facts import Landing
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds
+
+
+def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
+    """Where the words do not tell which branch is meant, `land` decides when it runs."""
+    if permission.is_unrestricted(here):
+        return
+    by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
+    request = permission.Request(effect.everything, effect.into, by_pr)
+    chosen = _chosen(here, directory, effect, request)
+    agent = _applicant(scene, here)
+    reasons = [permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)]
+    is_base_known = bool(effect.base) or not effect.into
+    if (chosen or effect.everything) and is_base_known:
+        base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
+        reasons.append(permission.against_inherited(here, chosen, base_of, agent))
+    if reason := permission.joined(reasons):
+        yield Landing(reason)
+
+
+def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.Request) -> list[Branch]:
+    if effect.everything:
+        return []
+    known = branches.read(here)
+    try:
+        lines = mainlines.read(here.common_dir)
+        main = lines.main.name if request.pull_request and lines.main else lines.required_local_main()
+        chosen = [selection.named(known, name, directory) for name in effect.names if name is not None]
+        if not effect.names:
+            chosen = [known[selection.own_branch(here, known, main)]]
+    except (UsageError, CheckoutError):
+        return []
+    return chosen
+
+
+def _local_base(here: Checkout, into: str, branch: Branch) -> Branch:
+    """The branch that would move. Raises: NotLanded, CheckoutError."""
+    if not into:
+        into = mainlines.read(here.common_dir).required_local_main()
+        local_base.check(here.common_dir, branch, into)
+    return branches.current(here, into)
+
+
+def _remote_base(here: Checkout, into: str, branch: Branch) -> Branch:
+    """The base of the pull request, as last fetched. Raises: NotLanded, CheckoutError."""
+    named = None
+    if into:
+        named = remotes.parse(here.common_dir, into) or remotes.counterpart(here.common_dir, into)
+    if not remotes.names(here.common_dir) or (into and not named):
+        raise CheckoutError("the remote of the pull request is not known")
+    view = RemoteView(here.common_dir)
+    base = Router(here, branch, named, view).route().base
+    return Branch(base.short, view.fetch(base), "", "", base.ref)
+
+
+def _applicant(scene: Scene, here: Checkout) -> permission.Applicant:
+    def works_in(root: str) -> bool:
+        if scene.sessions.may_work(scene.agent, root):
+            return True
+        there = scene.checkout(root)
+        return there is not None and scene.presence.has_worked_in(scene.agent, there)
+
+    return permission.Applicant(scene.agent, works_in, scene.sessions.env, scene.work.histories.of(here).store)
+
+
+def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Landing]:
+    """Where the person wants to be asked about `land`, Git must not be the easier way from a worktree to main."""
+    moved, sources = _movement(scene, here, effect)
+    if not moved or guard_settings.read(here).policy.land_agents != "ask":
+        return
+    known = branches.read(here)
+    if not known or moved != mainlines.read(here.common_dir).local_main:
+        return
+    if sources and all(_is_remote(here, source) for source in sources):
+        return
+    is_from_worktree = scene.home is not None and scene.home.git_dir != scene.home.common_dir
+    if is_from_worktree or any(source in known and known[source].root and source != moved for source in sources):
+        yield Landing("synapse.land.agents is set to ask", by_hand=True)
+
+
+def _movement(scene: Scene, here: Checkout, effect: Effect) -> tuple[str, Sequence[str]]:
+    """The branch to which ``effect`` may bring commits, and the revisions that they come from, as far as known."""
+    sources: Sequence[str]
+    match effect:
+        case MovesBranch(branch, to) if to:
+            return branch, [to]
+        case Merges(verb, revisions) if verb != "revert":
+            sources = revisions
+        case Rewinds(to) if not to.startswith(("HEAD", "@")):
+            sources = [to]
+        case MovesHead("pull", target) if target.startswith("./"):
+            sources = [target.removeprefix("./")]
+        case MovesHead("rebase"):
+            sources = []
+        case _:
+            return "", []
+    return ref_lookups.foreseen_branch(scene, here), sources
+
+
+def _is_remote(here: Checkout, revision: str) -> bool:
+    return revision.startswith("@{") or bool(git.commit_id(here.root, f"refs/remotes/{revision}"))

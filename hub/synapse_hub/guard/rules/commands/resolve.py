@@ -1,0 +1,195 @@
+"""Settle the effects that depend on the repository: aliases, ambiguous words, settings and names of worktrees."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from itertools import count
+
+from synapse_git.agents import agent_names
+from synapse_git.base import layout
+from synapse_git.isolation.prepare import staging
+from synapse_git.landing.tidy import tidying
+from synapse_git.repo import checkout, git, git_config
+from synapse_hub.guard.rules.commands import pull_request_ends
+from synapse_hub.guard.rules.commands.sparse_checkouts import SparseCheckouts
+from synapse_hub.guard.rules.commands.table import step_of
+from synapse_hub.guard.shell.git.git_words import invocation
+from synapse_hub.guard.shell.launchers import new_worktrees
+from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.guard.shell.model.effects import (
+    UNKNOWN_REVISION,
+    Configures,
+    Effect,
+    EndsPullRequest,
+    IfConfigured,
+    IfPath,
+    IfTurnedOff,
+    Prepares,
+    PrunesWorktrees,
+    Removes,
+    RemovesWorktree,
+    RunsAlias,
+    Sparsifies,
+    Step,
+    Tidies,
+    Unknown,
+    Writes,
+)
+from synapse_hub.guard.shell.model.limits import Limit
+from synapse_hub.guard.shell.parser import read
+
+_MAX_ALIAS_DEPTH = 10
+_OFF = ("", "false", "no", "off", "0")
+
+
+def expanded(commands: Iterable[Command]) -> Iterator[Command]:
+    """``commands`` with each alias of Git's replaced by what it runs. Raises: CheckoutError, TooComplex."""
+    return _expanded(commands, 0, count(1))
+
+
+def _expanded(commands: Iterable[Command], depth: int, uses: Iterator[int]) -> Iterator[Command]:
+    for command in commands:
+        step = step_of(command) if command.program == "git" and depth < _MAX_ALIAS_DEPTH else None
+        alias = next((one for one in step.effects if isinstance(one, RunsAlias)), None) if step else None
+        if meant := _meaning(command, step.directory, alias) if step and alias else []:
+            Limit.ALIASES.check(next(uses))
+            yield from _expanded(meant, depth + 1, uses)
+        else:
+            yield command
+
+
+def settled(steps: Iterable[Step]) -> Iterator[Step]:
+    """The steps of a command line, with definite effects only. Raises: CheckoutError."""
+    configured: dict[str, str | None] = {}
+    earlier: list[Step] = []
+    sparse = SparseCheckouts()
+    for step in steps:
+        given = [effect for effect in step.effects if isinstance(effect, Configures)]
+        overrides = configured | {one.key: one.value for one in given}
+        effects: list[Effect] = []
+        for effect in _settled(step.effects, step.directory, overrides):
+            if isinstance(effect, EndsPullRequest):
+                effects += pull_request_ends.settle(step, effect, earlier)
+            elif isinstance(effect, Sparsifies):
+                may_be_tidier = any(before.effects for before in earlier)
+                effects += sparse.apply(step.directory, effect, may_be_tidier=may_be_tidier)
+            else:
+                effects.append(effect)
+        earlier.append(replace(step, effects=tuple(effects)))
+        yield earlier[-1]
+        configured |= {one.key: one.value for one in given if one.scope != "command"}
+
+
+def setting(directory: str, key: str) -> str | None:
+    """The value that Git's configuration has for ``key`` in ``directory``."""
+    root = checkout.root_around(directory) if directory else ""
+    if not root:
+        return None
+    with suppress(git.GitFailed):  # the command itself will fail on that configuration
+        if entry := git_config.cached(checkout.at(root)).last(key):
+            return entry.value
+    return None
+
+
+def _meaning(command: Command, directory: str, alias: RunsAlias) -> list[Command]:
+    key = f"alias.{alias.name.lower()}"
+    inline = [word.partition("=")[2] for word in alias.options if word and word.lower().startswith(f"{key}=")]
+    text = inline[-1] if inline else setting(directory, key)
+    if not text:
+        return []
+    if command.made_from and not invocation(command).directory:
+        if text.startswith("!"):
+            return []  # a script in a worktree that does not exist yet
+        directory = command.directory
+    if text.startswith("!"):
+        typed = " ".join('"$1"' if word is None else shlex.quote(word) for word in alias.arguments)
+        script = read(f"{text[1:]} {typed}", checkout.root_around(directory), asks_git=True)
+        return [inner._replace(order=command.order) for inner in script]
+    try:
+        words = shlex.split(text)
+    except ValueError:
+        return []
+    return [command._replace(words=["git", *alias.options, *words, *alias.arguments], directory=directory)]
+
+
+def _settled(effects: Sequence[Effect], directory: str, overrides: Mapping[str, str | None]) -> Iterator[Effect]:
+    """``overrides``: the settings that the command line makes. An unknown value counts as the harmful one."""
+    for effect in effects:
+        match effect:
+            case IfPath(word, then, otherwise):
+                yield from _settled(then if _is_path(directory, word) else otherwise, directory, overrides)
+            case IfConfigured(key, then):
+                value = overrides[key] if key in overrides else setting(directory, key) or ""
+                if value is None or value.lower() not in _OFF:
+                    yield from _settled([then], directory, overrides)
+            case IfTurnedOff(key, then):
+                value = overrides[key] if key in overrides else _with_default(setting(directory, key), "true")
+                if value is None or value.lower() in _OFF:
+                    yield from _settled([then], directory, overrides)
+            case RemovesWorktree(name, moved):
+                root = _worktree(directory, name)
+                yield Removes((root,), moved_to=root if moved else "") if root else Unknown()
+                if root and not moved and not os.path.lexists(root):
+                    yield PrunesWorktrees(root)
+            case Tidies():
+                roots = _tidied(directory)
+                yield Removes(roots) if roots else Unknown()
+            case Prepares(name):
+                yield _prepared(directory, name)
+            case RunsAlias():
+                yield Unknown()
+            case _:
+                yield effect
+
+
+def _with_default(value: str | None, default: str) -> str:
+    return default if value is None else value
+
+
+def _is_path(directory: str, word: str) -> bool:
+    """A word that is neither may be a branch of a remote, or one that the command line is about to make."""
+    if word in ("-", UNKNOWN_REVISION) or not os.path.isdir(directory) or not layout.is_below_guard(directory):
+        return False
+    if git.commit_id(directory, word):
+        return False
+    return bool(git.output(directory, "ls-files", "--", word, ok=(0, 128)))
+
+
+def _prepared(directory: str, name: str) -> Effect:
+    """It adds files to that worktree, beginning with its staging directory."""
+    path = joined(directory, name)
+    root = checkout.root_around(path) if os.path.isabs(path) and os.path.isdir(path) else ""
+    if not root and directory and (own := checkout.root_around(directory)):
+        root = new_worktrees.of_branch(own, name)
+    return Writes(f"{root}/{staging.NAME}", in_place=True) if root else Unknown()
+
+
+def _tidied(directory: str) -> tuple[str, ...]:
+    """The worktrees that `tidy` would remove, by what was last fetched."""
+    if not os.path.isdir(directory) or not layout.is_below_guard(directory):
+        return ()
+    here = checkout.find(directory, os.environ)
+    live = [session for session in agent_names.sessions(os.environ) if not agent_names.is_over(session)]
+
+    def people_in(root: str) -> list[str]:
+        return [session.name for session in live if root in session.places]
+
+    verdicts = tidying.judge(here, tidying.find(here), people_in)
+    return tuple(os.path.realpath(verdict.branch.root) for verdict in verdicts if not verdict.kept)
+
+
+def _worktree(directory: str, name: str) -> str:
+    """Git first takes the name for the last components of one worktree's path, and then for a path."""
+    root = checkout.root_around(directory) if directory else ""
+    if not root:
+        return name if os.path.isabs(name) else ""
+    roots = []
+    for git_dir in checkout.every(checkout.shared(checkout.at(root)))[1:]:
+        with suppress(OSError):
+            roots.append(checkout.linked(git_dir))
+    fitting = [one for one in roots if one.endswith(f"/{name}")]
+    return os.path.realpath(fitting[0] if len(fitting) == 1 else joined(directory, name))

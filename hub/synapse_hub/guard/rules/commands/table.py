@@ -1,0 +1,122 @@
+"""The one table from commands to effects. It needs neither Git nor a hub, so it also serves when those have failed."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import assert_never
+
+from synapse_hub.guard.rules.commands.own_commands import own_step
+from synapse_hub.guard.shell.files.programs import SIGNALLERS, writes_besides
+from synapse_hub.guard.shell.git.forge_commands import forge_step
+from synapse_hub.guard.shell.git.git_command import git_step
+from synapse_hub.guard.shell.git.git_words import invocation
+from synapse_hub.guard.shell.launchers import new_worktrees
+from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.guard.shell.model.effects import (
+    Administers,
+    Cleans,
+    Commits,
+    Configures,
+    Discards,
+    Effect,
+    EndsPullRequest,
+    ForcePushes,
+    GivesUp,
+    IfConfigured,
+    IfPath,
+    IfTurnedOff,
+    Keeps,
+    Lands,
+    Merges,
+    MovesBranch,
+    MovesHead,
+    Prepares,
+    PrunesWorktrees,
+    Pushes,
+    Removes,
+    RemovesWorktree,
+    Replays,
+    Requires,
+    Rewinds,
+    Rewrites,
+    RunsAlias,
+    Signals,
+    Sparsifies,
+    Stages,
+    Step,
+    TakesStash,
+    Tidies,
+    Unknown,
+    Unstages,
+    Writes,
+)
+
+
+def step_of(command: Command) -> Step:
+    files = tuple(_on_files(command))
+    if command.program in ("synapse-git", "git-synapse"):
+        step = own_step(command.words[1:], command.directory)
+    elif command.program.startswith("python") and command.words[1:3] == ["-m", "synapse_git"]:
+        step = own_step(command.words[3:], command.directory)
+    elif command.program == "git" and (called := invocation(command)).verb == "synapse":
+        step = own_step(called.arguments, called.directory)
+    elif command.program == "git":
+        step = git_step(command)
+    elif of_forge := forge_step(command):
+        step = of_forge
+    else:
+        unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
+        signals = (Signals(command.program, tuple(command.words[1:])),) if command.program in SIGNALLERS else ()
+        step = Step(command.program or "this redirection", command.directory, (*signals, *unknown))
+    if command.made_from and not command.existing(step.directory):
+        step = new_worktrees.seen_from_original(step, command)
+    return Step(step.name, step.directory, (*files, *step.effects), command.order)
+
+
+def endangered(step: Step) -> list[str]:
+    """The places where ``step`` may discard something; '' stands for one that only the shell knows."""
+    return [place for effect in step.effects for place in _endangered(effect, step.directory)]
+
+
+def _endangered(effect: Effect, directory: str) -> list[str]:
+    match effect:
+        case Writes(path, in_place=False) if os.path.isfile(path):
+            return [path]
+        case Removes(paths):
+            return list(filter(os.path.lexists, paths))
+        case IfTurnedOff(_, then):
+            return _endangered(then, directory)
+        case IfPath(_, then, otherwise):
+            return [place for one in (*then, *otherwise) for place in _endangered(one, directory)]
+        case Discards() | Cleans() | GivesUp() | TakesStash() | MovesBranch() | ForcePushes() | RemovesWorktree():
+            return [directory]
+        case EndsPullRequest() | Sparsifies() | Rewrites(drops=True):
+            return [directory]
+        case Unknown(may_discard=True):
+            return [""]
+        case Writes() | Unknown() | Stages() | Unstages() | Commits() | Requires() | Keeps() | Configures():
+            return []
+        case MovesHead() | Rewinds() | Rewrites() | Replays() | Merges():
+            return []
+        case Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
+            return []
+        case Signals() | Administers() | Lands() | Tidies() | Prepares():
+            return []
+        case _:
+            assert_never(effect)
+
+
+def _on_files(command: Command) -> Iterator[Effect]:
+    """Removals of one kind become one effect, so that they are looked up together."""
+    removed = defaultdict[tuple[str, bool], list[str]](list)
+    for change in command.changes:
+        if not change.path:
+            yield Unknown(may_discard=change.kind != "edits")
+        elif change.kind == "removes":
+            removed[os.path.dirname(change.moved_to), change.named].append(change.path)
+        else:
+            yield Writes(change.path, in_place=change.kind == "edits", source=change.source)
+    for (moved_to, named), paths in removed.items():
+        yield Removes(tuple(paths), moved_to, named)

@@ -1,0 +1,222 @@
+"""Whose changes are in the index, and in a commit that an agent makes."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
+
+from msgspec.structs import replace
+
+from synapse_git.agents import agent_tasks
+from synapse_git.base import files
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, PRIVATE_INDEX
+from synapse_git.changes.work import moves
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.lines.writers import NOBODY, Writer, Writers
+from synapse_git.repo import git, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import changed_paths, index_entries
+from synapse_hub.guard.claims import holders
+from synapse_hub.guard.rules.model import pathspecs
+from synapse_hub.guard.rules.model.facts import PERSON, Commit, EarlierSession, Fact, Owner, PartialStaging, StagedFile
+from synapse_hub.guard.rules.model.scene import Scene, listed_paths
+from synapse_hub.guard.shell.model.effects import Stages, Unstages
+from synapse_hub.guard.work import git_operation
+from synapse_hub.guard.work.authorship import rebase_step_key
+
+
+def restaged(scene: Scene, here: Checkout, directory: str, effect: Stages | Unstages) -> Iterator[Fact]:
+    """The files of which the person has staged a part, and which ``effect`` stages or unstages whole."""
+    if not effect.pathspecs:
+        return
+    persons = pathspecs.matching(here, directory, effect.pathspecs, scene.files_of(here, "person"))
+    if not persons:
+        return
+    options = (
+        "--name-only",
+        "-z",
+        "--no-renames",
+        "--no-relative",
+        "--diff-filter=u",
+        "--",
+        *uncommitted.specs(persons),
+    )
+    partial = {*persons} & {*listed_paths(here.root, "diff", "--cached", *options)}
+    partial &= {*listed_paths(here.root, "diff", *options)} if partial else set()
+    env = git.scrubbed(os.environ) | {"GIT_DIR": here.git_dir}
+    by_agents = scene.work.staging.blobs(here) if partial else {}
+    entries = index_entries.read(here.root, partial, env)
+    partial -= {path for path, entry in entries.items() if by_agents.get(path) == entry.id}
+    partial -= _left_by_soft_reset(here, partial)
+    owners = {path: scene.unfinished(here)[path].ownership.owners for path in partial}
+    staged = _staged_owners(scene, here, owners, env)
+    if paths := sorted(path for path in partial if PERSON in scene.owners(staged[path])):
+        others = {*scene.files_of(here, "person", "agent")}
+        own = [path for path in scene.files_of(here, "own", "sibling") if path not in others]
+        own = pathspecs.matching(here, directory, effect.pathspecs, own)
+        yield PartialStaging(scene.place(here), tuple(paths), tuple(own), unstages=isinstance(effect, Unstages))
+
+
+def _left_by_soft_reset(here: Checkout, paths: set[str]) -> set[str]:
+    """The files whose staged version is that of the commit before a reset. Nobody has staged those by hand."""
+    log = refs.head_log(here.git_dir, 2) if paths else []
+    if len(log) < 2 or not log[0].message.startswith("reset:"):
+        return set()
+    options = ("--cached", "--name-only", "-z", "--no-renames", log[1].commit, "--", *uncommitted.specs(paths))
+    return paths - {*listed_paths(here.root, "diff-index", *options)}
+
+
+def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[str, str]) -> Commit:
+    """``paths`` are staged in the index that ``env`` names. The agent's own files are left out."""
+    owners = scene.work.owners(here, paths)
+    foreign = {path: found for path, found in owners.items() if not all(_is_own(scene, one) for one in found)}
+    if not foreign:
+        return Commit(())
+    staged = _staged_owners(scene, here, foreign, env)
+    picked, _ = git_operation.taken_over(here.git_dir)
+    conflicted = changed_paths.conflicted(here.root) if picked else frozenset()
+    as_merged = changed_paths.staged_as_merged(env, picked) - conflicted if picked else set()
+    named = set(scene.work.named(scene.agent, here, [*foreign]))
+    index_name = os.path.basename(env.get("GIT_INDEX_FILE", "index"))
+    joined = cache(lambda: _joined_files(scene, here))
+    found = []
+    for path in (path for path in foreign if path not in as_merged):
+        others = {writer for writer in staged[path] if not _is_own(scene, writer)}
+        doubtful = {writer for writer in others if _is_own_or_persons(scene, writer)}
+        whose = scene.owners(others - doubtful, here)
+        if any(owner.kind == "agent" for owner in whose):
+            whose -= _idle_partners(scene, joined().get(path, NOBODY))
+        if (
+            path in conflicted
+            and _has_markers(f"{here.root}/{path}")
+            and not any(_is_own(scene, one) for one in owners[path])
+        ):
+            whose |= {PERSON}  # somebody has yet to resolve it
+        shared = any(_is_own(scene, one) and one.how != "git" for one in owners[path])
+        touched_up = PERSON in whose and _is_touched_up(scene, here, path, env, shared=shared)
+        is_named = path in named
+        if index_name.startswith(PRIVATE_INDEX):  # `synapse-git commit` takes uncertain and left-over lines by name
+            whose = frozenset(owner for owner in whose if owner.kind != "either")
+            is_named |= PERSON not in whose or touched_up
+        found.append(StagedFile(path, whose, is_named, touched_up, shared, doubtful=bool(doubtful)))
+    as_it_is = index_name == "index"
+    persons_index = as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths)
+    own = []
+    for path, writers in owners.items():
+        if any(_is_own(scene, writer) and writer.how != "git" for writer in writers):
+            own.append(path)
+    names_paths = index_name.startswith("next-index-")
+    is_limited = names_paths or not set(own).issuperset(scene.files_of(here, "own", "sibling", "background"))
+    is_limited = is_limited or not _corrected_files(scene, here).issubset(paths)
+    earlier = _earlier_sessions(scene, found) if own else ()
+    return Commit(tuple(found), persons_index, bool(own), limits=tuple(own) if is_limited else (), earlier=earlier)
+
+
+def _corrected_files(scene: Scene, here: Checkout) -> set[str]:
+    """The files with corrections of the agent's lines. A `synapse-git commit` without paths takes those too."""
+    corrected = set()
+    for path, state in scene.unfinished(here).items():
+        for run in state.ownership.runs or ():
+            if any(_is_own(scene, writer) for writer in run.corrects):
+                corrected.add(path)
+    return corrected
+
+
+def _is_touched_up(scene: Scene, here: Checkout, path: str, env: Mapping[str, str], *, shared: bool) -> bool:
+    """Has the person written in this file only after an agent, or are only corrections of the person staged?"""
+    if shared and scene.work.was_begun_by_an_agent(here, path):
+        return True
+    if not shared and scene.work.was_created_by(scene.agent, here, path):
+        return True
+
+    def may_commit(writer: Writer) -> bool:
+        return _is_own(scene, writer) or any(owner.kind == "inherited" for owner in scene.owners([writer], here))
+
+    work = Work.of(scene.work.checkout(here).recorder)
+    work.take_corrections(may_commit)
+    file = work.file(path)
+    if file and work.corrected_paths and (entry := index_entries.read(here.root, [path], env).get(path)):
+        content = work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+        return PERSON not in scene.owners(file.others_in(entry.mode, content, may_commit), here)
+    return False
+
+
+def _earlier_sessions(scene: Scene, staged: Sequence[StagedFile]) -> tuple[EarlierSession, ...]:
+    """The ended sessions whose files are swept into the commit."""
+    swept, built_on = set[str](), set[str]()
+    for file in staged:
+        names = {owner.name for owner in file.owners if owner.kind == "inherited"}
+        if file.shared:
+            built_on |= names
+        elif not file.named:
+            swept |= names
+    sessions = []
+    for name in sorted(swept):
+        task = agent_tasks.of(scene.sessions.env, name)
+        sessions.append(EarlierSession(name, task.shown if task else "", name in built_on))
+    return tuple(sessions)
+
+
+def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None:
+    """The agent commits ``paths``. In a rebase, record whether that is all its own work, which an abort may drop."""
+    if git_operation.rebase_key(here.git_dir):
+        owners = scene.owners(writer for found in scene.work.owners(here, paths).values() for writer in found)
+        is_own = all(owner.kind in ("own", "sibling", "git") for owner in owners)
+        key = rebase_step_key(here.git_dir, refs.head(here.git_dir))
+        scene.authorship.record(here, "rebase", [key], scene.agent if is_own else "")
+
+
+def _is_own(scene: Scene, writer: Writer) -> bool:
+    return writer.may_be(scene.agent) and not writer.is_uncertain
+
+
+def _is_own_or_persons(scene: Scene, writer: Writer) -> bool:
+    """Such a change is committed unasked: a build often updates a tracked file, and a commit loses nothing."""
+    return writer.is_doubtful and _is_own(scene, replace(writer, doubt=""))
+
+
+def _joined_files(scene: Scene, here: Checkout) -> dict[str, Writers]:
+    work = Work.of(scene.work.checkout(here).recorder)
+    return moves.joined_files(work.lines(), lambda writer: _is_own(scene, writer))
+
+
+def _idle_partners(scene: Scene, joined: Writers) -> frozenset[Owner]:
+    """Where one agent has rewritten lines of another, neither's changes can be committed alone. So either commits both.
+
+    An agent that ran beside this one and has ended counts as the person, who is asked.
+    """
+    agents = (owner for owner in scene.owners(joined) if owner.kind == "agent")
+    return frozenset(owner for owner in agents if holders.is_idle(scene.sessions.env, owner.name))
+
+
+def _staged_owners(
+    scene: Scene, here: Checkout, owners: Mapping[str, Writers], env: Mapping[str, str]
+) -> dict[str, Writers]:
+    """Of each file's ``owners``, the others whose changes are staged. Only a file of several needs a closer look."""
+    mixed = [path for path, found in owners.items() if len(found) > 1]
+    staged = dict(owners)
+    recorder = scene.work.checkout(here).recorder
+    work = Work.of(recorder)
+    uncorrected = Work.of(recorder)
+    uncorrected.leave_corrections(lambda writer: _is_own(scene, writer))
+    entries = index_entries.read(here.root, mixed, env)
+    for path in mixed:
+        file = work.file(path)
+        if file and path in entries:
+            mode, blob = entries[path]
+            content = recorder.tree.objects.read(blob, HISTORY_MAX_FILE_BYTES)
+            staged[path] = file.others_in(mode, content, lambda writer: _is_own(scene, writer))
+            # With `--no-corrections`, lines of the agent are staged that the file no longer has.
+            if staged[path] and (earlier := uncorrected.file(path)) and earlier.state != file.state:
+                staged[path] &= earlier.others_in(mode, content, lambda writer: _is_own(scene, writer))
+        elif file and not file.mode:  # a deletion is its writer's alone
+            staged[path] = file.owners
+    return staged
+
+
+def _has_markers(path: str) -> bool:
+    try:
+        return b"\n>>>>>>> " in files.read(path, HISTORY_MAX_FILE_BYTES)
+    except OSError:
+        return False

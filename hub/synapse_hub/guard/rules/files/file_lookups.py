@@ -1,0 +1,257 @@
+"""Whose uncommitted work is in the files that a command overwrites, removes or resets."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import takewhile
+
+from synapse_git.base import repo_paths
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.history.recording.losses.other_files import OtherFiles
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.records import FileState
+from synapse_git.repo import git, refs, uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GITLINK
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.guard.rules.files import git_dir_lookups, replacements
+from synapse_hub.guard.rules.head import autostashes, kept_edits, unbranched_commits
+from synapse_hub.guard.rules.model import pathspecs
+from synapse_hub.guard.rules.model.facts import PERSON, Fact, File, ForeignWorktree, Loss, UsedWorktree
+from synapse_hub.guard.rules.model.scene import Scene, hidden_files, listed_paths
+from synapse_hub.guard.shell.model.effects import (
+    EVERYTHING,
+    UNKNOWN_PATHSPEC,
+    Cleans,
+    Commits,
+    Discards,
+    GivesUp,
+    Removes,
+    Stages,
+    Writes,
+)
+from synapse_hub.guard.work.named_paths import files_in
+
+# None for a file that differs from HEAD only in the index.
+States = Mapping[str, FileState | None]
+
+_MAX_SURVIVAL_CHECKS = 50
+
+
+def place(scene: Scene, here: Checkout, path: str) -> Iterator[Fact]:
+    """An agent works where it was started, in worktrees that it made, and where it has worked before.
+
+    It may also write into a linked worktree that nobody uses.
+    """
+    home = scene.home
+    if not home or here.common_dir != home.common_dir or scene.sessions.may_work(scene.agent, here.root):
+        return
+    if scene.presence.has_worked_in(scene.agent, here):
+        return
+    is_from_linked = home.git_dir != home.common_dir
+    is_into_main = is_from_linked and here.git_dir == here.common_dir
+    is_used = is_into_main or scene.sessions_in(here) or any(scene.at_work(here))
+    # An agent in the main checkout may also add to the files that the person has put into a new worktree.
+    if is_used or (is_from_linked and scene.files_of(here, "person", "agent")):
+        yield ForeignWorktree(path, here.root, home.root, os.path.join(home.root, os.path.relpath(path, here.root)))
+
+
+def written(scene: Scene, effect: Writes) -> Iterator[Fact]:
+    for here, inner in scene.checkouts.locate([effect.path]):
+        scene.touch(here, inner, spelled=True)
+        yield from place(scene, here, effect.path)
+        if not effect.in_place and os.path.isfile(effect.path):
+            states = scene.work.states(here, files_in(scene.work.histories.of(here), here, [effect.path]))
+            uncopied = any(state.pending for state in states.values())
+            files = at_stake(scene, here, states)
+            files = tuple(replacements.narrowed(scene, here, effect, file, states[file.path]) for file in files)
+            yield Loss(effect, scene.place(here), files, by_name=True, uncopied=uncopied)
+        elif not os.path.lexists(effect.path):
+            yield from written_back(scene, here, effect.path)
+
+
+def written_back(scene: Scene, here: Checkout, full_path: str) -> Iterator[Loss]:
+    """A file is written that another live agent has deleted or moved, and not committed yet."""
+    path = os.path.relpath(os.path.realpath(full_path), os.path.realpath(here.root))
+    recorder = scene.work.checkout(here).recorder
+    state = recorder.store.file(recorder.id, path)
+    if state and state.base and not state.copy.mode:
+        agents = frozenset(owner for owner in scene.owners(state.ownership.owners, here) if owner.kind == "agent")
+        yield Loss(Writes(full_path), scene.place(here), (File(path, agents, is_deleted=True),), by_name=True)
+
+
+def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:
+    full = git_dir_lookups.unlinked(effect.paths)
+    folders = [path for path in full if os.path.isdir(path) and not os.path.islink(path)]
+    nested = list(_checkouts_in(scene, folders))
+    for here, inner in scene.checkouts.locate(full, follows=False):
+        scene.touch(here, inner, spelled=True)
+        root = os.path.realpath(here.root)
+        paths = [os.path.relpath(path, root) for path in full if path.startswith(f"{root}/")]
+        states = scene.work.states(here, paths, beneath=bool(folders))
+        states = {path: state for path, state in states.items() if f"{root}/{path}" not in (one.root for one in nested)}
+        # A new directory has a name as a new file has. One that HEAD has stands for whatever is in it.
+        recorder = scene.work.checkout(here).recorder
+        tracked = (
+            recorder.tree.objects.directory(recorder.head, path) for path in paths if f"{root}/{path}" in folders
+        )
+        by_name = effect.by_name and not (states and any(tracked))
+        yield Loss(effect, scene.place(here), at_stake(scene, here, _existing(states)), by_name)
+    for here in nested:
+        states = _existing({**scene.unfinished(here), **scene.ignored(here)})
+        states = _without_outward_links(scene, here, states)
+        scene.touch(here, [path for path in states if path in scene.unfinished(here)])
+        yield Loss(effect, scene.place(here), at_stake(scene, here, states))
+        if here.outer is here:
+            yield from git_dir_lookups.operation(scene, here)
+            if not effect.moved_to:
+                yield from unbranched_commits.left_behind(scene, here)
+            yield UsedWorktree(here.root, tuple(dict.fromkeys([*scene.at_work(here).agents, *scene.sessions_in(here)])))
+        if os.path.isdir(f"{here.root}/.git"):
+            yield from git_dir_lookups.changed(scene, [f"{here.root}/.git"], removes=True)
+
+
+def discarded(scene: Scene, here: Checkout, directory: str, effect: Discards) -> Iterator[Fact]:
+    if effect.submodules != "no":
+        inner = Discards(EVERYTHING, effect.files, effect.source, submodules="too")
+        tree = scene.work.checkout(here).recorder.tree
+        for path in pathspecs.matching(here, directory, effect.pathspecs, tree.submodules()):
+            if there := scene.checkout(tree.full(path)):
+                yield from discarded(scene, there, there.root, inner)
+    if effect.submodules == "only":
+        return
+    if effect.source == "stash":
+        yield from git_dir_lookups.open_merge(scene, here)
+    states = doomed(scene, here, directory, effect)
+    scene.touch(here, [path for path, state in states.items() if not (state and state.ignored)])
+    files = _really_reset(here, at_stake(scene, here, states), effect)
+    by_name = effect.spelled_out and pathspecs.name_files(directory, effect.pathspecs)
+    loss = Loss(effect, scene.place(here), files, by_name)
+    owners = {owner for file in files for owner in file.owners if owner.kind in ("person", "either")}
+    may_be_another_agents = any(owner.guess for owner in owners)
+    if owners and effect.reapplied_after:
+        loss = replace(loss, comes_back=autostashes.foreseen(scene, here, effect.reapplied_after, states))
+    elif owners and effect.source == "stash" and not may_be_another_agents:
+        loss = replace(loss, comes_back=kept_edits.after_pop(scene, here, effect, states))
+    yield loss
+    if effect.files == "all" and here.outer is here:
+        yield from git_dir_lookups.agent_hooks(here, [f"{here.root}/{path}" for path in states])
+
+
+def doomed(scene: Scene, here: Checkout, directory: str, effect: Discards) -> States:
+    """The files with uncommitted changes that ``effect`` covers."""
+    unfinished = scene.unfinished(here)
+    staged = {*_staged(here), *_staged_on_the_line(scene, here)}
+    states: dict[str, FileState | None] = dict.fromkeys(staged) if effect.source != "index" else {}
+    for path, state in unfinished.items():
+        if path in staged or effect.files in ("unignored", "all") or (state.base and effect.files == "tracked"):
+            states[path] = state
+    if effect.files == "all":
+        states |= scene.ignored(here)
+    covered = pathspecs.matching(here, directory, effect.pathspecs, sorted(states))
+    nested = {path for path, state in unfinished.items() if state.copy.mode == GITLINK}
+    return {path: states[path] for path in covered if path not in nested}
+
+
+def given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
+    """A rebase resets every tracked file; a merge or pick only what is staged or conflicted."""
+    if effect.resets == "nothing":
+        return
+    states = doomed(scene, here, here.root, Discards())
+    conflicted = changed_paths.conflicted(here.root)
+    if effect.resets == "staged":
+        staged = {*_staged(here), *_staged_on_the_line(scene, here), *conflicted}
+        states = {path: state for path, state in states.items() if path in staged}
+    scene.touch(here, [*states])
+    yield Loss(effect, scene.place(here), at_stake(scene, here, states), conflicted=conflicted)
+
+
+def cleaned(scene: Scene, here: Checkout, directory: str, effect: Cleans) -> Iterator[Fact]:
+    known = [word for word in effect.arguments if word != UNKNOWN_PATHSPEC]
+    typed = known[known.index("--") + 1 :]
+    if not os.path.isdir(directory) or (UNKNOWN_PATHSPEC in effect.arguments and not typed):
+        return
+    asked = ["-c", "core.quotePath=false", "clean", "--dry-run", *known]
+    said = re.findall(r"(?m)^Would remove (.*)$", git.output(directory, *asked, ok=(0, 128)))
+    full = [os.path.normpath(os.path.join(os.path.realpath(directory), pathspecs.unquoted(path))) for path in said]
+    paths = [os.path.relpath(path, os.path.realpath(here.root)) for path in full]
+    staged = set(_staged_on_the_line(scene, here))
+    states = {path: one for path, one in scene.work.states(here, paths, beneath=True).items() if path not in staged}
+    scene.touch(here, [path for path, state in states.items() if not state.ignored] or paths)
+    by_name = effect.spelled_out and bool(typed) and pathspecs.name_files(directory, typed)
+    yield Loss(effect, scene.place(here), at_stake(scene, here, states), by_name)
+    yield from git_dir_lookups.agent_hooks(here, full)
+    if nested := [there.root for there in _checkouts_in(scene, [path for path in full if os.path.isdir(path)])]:
+        yield from removed(scene, Removes(tuple(nested)))
+
+
+def at_stake(scene: Scene, here: Checkout, states: States) -> tuple[File, ...]:
+    """The files with their owners. Ignored files that a program wrote, by name, content or writer, have none."""
+    files = []
+    for path, state in sorted(states.items()):
+        writers = state.ownership.owners if state else scene.work.owners(here, [path])[path]
+        if state and state.ignored:
+            is_output = state.copy.program or selection.is_generated(path)
+            writers = frozenset(writer for writer in writers if not writer.is_guess and not is_output)
+        files.append(File(path, scene.owners(writers, here), ignored=bool(state and state.ignored)))
+    persons = [file.path for file in files if PERSON in file.owners]
+    if not persons or len(persons) > _MAX_SURVIVAL_CHECKS:
+        return tuple(files)
+    surviving = scene.work.surviving(here, persons, doomed=states)
+    return tuple(file._replace(survives=file.path in surviving) for file in files)
+
+
+def _really_reset(here: Checkout, files: Sequence[File], effect: Discards) -> tuple[File, ...]:
+    """Without others' files that Git leaves alone: those marked skip-worktree, or written anew from an equal index."""
+    others = [file.path for file in files if any(one.kind not in ("own", "git") for one in file.owners)]
+    hidden = hidden_files(here, others)
+    spared = {path for path, mark in hidden.items() if mark == "S"}
+    if others and effect.source == "index":
+        asked = ["diff", "--name-only", "-z", "--no-renames", "--no-relative", "--", *uncommitted.specs(others)]
+        spared |= {*others} - {*listed_paths(here.root, *asked)} - {*hidden}
+    return tuple(file for file in files if file.path not in spared)
+
+
+def _existing(states: Mapping[str, FileState]) -> dict[str, FileState]:
+    """Removing a file that is gone already takes nothing."""
+    return {path: state for path, state in states.items() if state.copy.mode}
+
+
+def _without_outward_links(scene: Scene, here: Checkout, states: Mapping[str, FileState]) -> dict[str, FileState]:
+    """For a checkout that is removed as a whole."""
+    recorder = scene.work.checkout(here).recorder
+    others = OtherFiles(recorder.store, recorder.id)
+    return {path: state for path, state in states.items() if not others.is_outward_link(path, state)}
+
+
+def _staged(here: Checkout) -> list[str]:
+    if not refs.head(here.git_dir):
+        return listed_paths(here.root, "ls-files", "-z")
+    options = ("--cached", "--name-only", "-z", "--no-renames", "--ignore-submodules")
+    return listed_paths(here.root, "diff-index", *options, "HEAD", "--")
+
+
+def _staged_on_the_line(scene: Scene, here: Checkout) -> Iterator[str]:
+    """What the command line stages before this step, and does not commit."""
+    unfinished = scene.unfinished(here)
+    for step, effect in takewhile(lambda one: not isinstance(one[1], Commits), reversed(scene.earlier_effects(here))):
+        if isinstance(effect, Stages) and effect.pathspecs:
+            paths = [path for path, state in unfinished.items() if state.base or effect.new_files]
+            yield from pathspecs.matching(here, step.directory, effect.pathspecs, paths)
+
+
+def _checkouts_in(scene: Scene, folders: Collection[str]) -> Iterator[Checkout]:
+    """The guarded checkouts that lie in ``folders``, as far as they are known."""
+    if not folders:
+        return
+    known = [from_wire(entry.root) for entry in scene.hub.state.worktrees.values()]
+    if home := scene.home:
+        known += [there.root for there in scene.checkouts.worktrees(home)]
+        known += [one.root for one in scene.work.histories.of(home).checkouts()]
+    for root in dict.fromkeys([*folders, *map(os.path.realpath, known)]):
+        goes = any(repo_paths.covers(folder, root) for folder in folders) and os.path.lexists(f"{root}/.git")
+        if goes and (here := scene.checkout(root)):
+            yield here

@@ -1,0 +1,98 @@
+"""Find the user's own folders in a removal: below the home directory, and in no guarded checkout."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import deque
+from collections.abc import Sequence
+
+from synapse_git.base import layout, repo_paths
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.selection import Selection
+from synapse_git.repo import config_places, git_config, settings, setup_scope
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.sessions.registry import top
+
+_MAX_SEARCH_S = 0.5
+# In addition to the dependency and rebuildable directories of `selection`.
+_DISPOSABLE = ("[Tt]mp", "[Tt]emp", ".tmp", "[Cc]ache", ".*cache", "/.npm", "/.m2/repository", "/go/pkg")
+_DISPOSABLE_VARIABLES = ("TMPDIR", "XDG_CACHE_HOME")
+
+
+def with_older_files(scene: Scene, folders: Sequence[str], home: str) -> list[str]:
+    """Those of ``folders`` that hold a file from before the session. All paths are real. Raises: CheckoutError."""
+    outside = [path for path in folders if repo_paths.covers(home, path) and not layout.is_below_guard(path)]
+    if not outside:
+        return []
+    env = {**os.environ, **scene.sessions.env}
+    project = scene.home.root if scene.home else home
+    config = git_config.read(project, config_places.users_env(env, project))
+    if not settings.OUTSIDE.is_on(config.settings):
+        return []
+    search = _FileSearch(scene, home, Selection.of(config))
+    found = []
+    for folder in outside:
+        if any(setup_scope.is_opted_out(root, env, config) for root in layout.projects_around(folder)):
+            continue
+        if search.may_hold_older_file(folder):
+            found.append(folder)
+    return found
+
+
+class _FileSearch:
+    """All folders of one removal share the time limit."""
+
+    def __init__(self, scene: Scene, home: str, selected: Selection) -> None:
+        session = scene.sessions.get(top(scene.agent))
+        self._began = session.began if session and session.began else time.time()
+        self._scene = scene
+        self._home = home
+        self._selected = selected
+        self._names = selection.Patterns.of(_DISPOSABLE)
+        self._places = {os.path.realpath(os.environ[name]) for name in _DISPOSABLE_VARIABLES if os.environ.get(name)}
+        self._deadline = time.monotonic() + _MAX_SEARCH_S
+
+    def may_hold_older_file(self, folder: str) -> bool:
+        """Also true if the time runs out first."""
+        if any(map(self._is_disposable, layout.upwards(folder))):
+            return False
+        waiting = deque([folder])
+        while waiting:
+            for entry in _entries(waiting.popleft()):
+                if time.monotonic() > self._deadline or self._is_older_file(entry):
+                    return True
+                if entry.is_dir(follow_symlinks=False) and not self._is_disposable(entry.path):
+                    waiting.append(entry.path)
+        return False
+
+    def _is_disposable(self, directory: str) -> bool:
+        if not directory.startswith(f"{self._home}/"):  # the home itself may lie in a temporary directory
+            return False
+        relative = directory.removeprefix(f"{self._home}/")
+        if directory in self._places or self._names.match(relative) or selection.is_dependency(relative):
+            return True
+        return self._selected.looks_rebuildable(self._home, relative)
+
+    def _is_older_file(self, entry: os.DirEntry[str]) -> bool:
+        if not entry.is_file(follow_symlinks=False) or selection.is_compiled(entry.name):
+            return False
+        try:
+            status = entry.stat(follow_symlinks=False)
+        except OSError:
+            return False
+        if status.st_ctime < self._began:
+            return True
+        # A file that the session has unpacked or copied may have an old mtime too.
+        is_by_session = self._scene.sessions.commands.ran_at(self._scene.agent, status.st_ctime)
+        return status.st_mtime < self._began and not is_by_session
+
+
+def _entries(directory: str) -> list[os.DirEntry[str]]:
+    """Empty for a guarded checkout, which has its own rules, and for a directory that `rm` cannot read either."""
+    if os.path.lexists(f"{directory}/.git") and layout.is_below_guard(directory):
+        return []
+    try:
+        return list(os.scandir(directory))
+    except OSError:
+        return []

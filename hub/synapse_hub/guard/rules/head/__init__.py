@@ -1,0 +1,1 @@
+"""Where HEAD goes during a command line, and which edits and commits outlast that."""

@@ -1,0 +1,106 @@
+"""Will the uncommitted changes that a stash or an autostash puts aside come back as they are?"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import trial_merge, worktree_changes
+from synapse_git.merging.attributes import Attributes
+from synapse_git.merging.trial_merge import NewCommit
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.head.head_route import Position
+from synapse_hub.guard.rules.model.facts import Return
+from synapse_hub.guard.rules.model.scene import Scene, listed_paths
+from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Merges, MovesHead, Rewinds
+
+_NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
+
+
+def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]) -> Return:
+    """``revision`` is merged in, as it was last fetched, while ``paths`` are in the stash. Raises: CheckoutError."""
+    if is_partly_staged(here, paths) or unstages_persons_changes(scene, here, paths):
+        return "unstaged"
+    if _has_head_moved(scene, here):
+        return "unknown"
+    return _with_revision(here, "@{-1}" if revision == "-" else revision, paths, is_merged=True)
+
+
+def at_position(here: Checkout, position: Position, paths: Collection[str]) -> Return:
+    """How the changes in ``paths`` apply once HEAD is there. Raises: CheckoutError."""
+    for revision in (position.start, *position.merged):
+        if revision != "HEAD":
+            result = _with_revision(here, revision, paths, is_merged=position.start == "HEAD")
+            if result != "clean":
+                return result
+    return "clean"
+
+
+def is_partly_staged(here: Checkout, paths: Collection[str]) -> bool:
+    """Has one of these files both staged and unstaged changes? Raises: CheckoutError."""
+    staged = differing(here, "--cached").intersection(paths)
+    return bool(staged) and not staged.isdisjoint(differing(here))
+
+
+def unstages_persons_changes(scene: Scene, here: Checkout, paths: Collection[str]) -> bool:
+    """Would a plain pop of these files do that? It stages only new files again. Raises: CheckoutError."""
+    staged = differing(here, "--cached", "--diff-filter=MDT").intersection(paths)
+    return not staged.isdisjoint(scene.files_of(here, "person", "either"))
+
+
+def differing(here: Checkout, *arguments: str) -> set[str]:
+    """The files that ``git diff`` lists with these arguments. Raises: CheckoutError."""
+    return set(listed_paths(here.root, "diff", *_NAMES, *arguments, "--"))
+
+
+def _with_revision(here: Checkout, revision: str, paths: Collection[str], *, is_merged: bool) -> Return:
+    """How the changes apply after ``revision`` is merged into HEAD, or else checked out."""
+    head = refs.head(here.git_dir)
+    theirs = git.commit_id(here.root, revision) if revision != UNKNOWN_REVISION else ""
+    if not head or not theirs:
+        return "unknown"
+    try:
+        if is_merged and _was_rewritten(here, revision, theirs):
+            return "unknown"
+        span = f"{head}...{theirs}" if is_merged else f"{head}..{theirs}"
+        overlap = differing(here, span).intersection(paths)
+        if not overlap:
+            return "clean"
+        if not overlap <= differing(here, head):  # an untracked file finds its name taken
+            return "conflict"
+        return _by_merge(here, head, theirs, paths, is_merged=is_merged)
+    except CheckoutError:  # an old Git, or a clone that lacks something
+        return "unknown"
+
+
+def _was_rewritten(here: Checkout, revision: str, theirs: str) -> bool:
+    """Has that branch dropped commits which HEAD has from it? A rebase may then drop them too, unlike a merge."""
+    fork = git.output(here.root, "merge-base", "--fork-point", revision, "HEAD", ok=(0, 1, 128, 129))
+    return bool(fork) and fork != git.output(here.root, "merge-base", theirs, "HEAD", ok=(0, 1))
+
+
+def _has_head_moved(scene: Scene, here: Checkout) -> bool:
+    """Does the command line give HEAD other files before this step?"""
+    for _, effect in scene.earlier_effects(here):
+        if isinstance(effect, MovesHead | Merges) or (isinstance(effect, Rewinds) and effect.with_content):
+            return True
+    return False
+
+
+def _by_merge(here: Checkout, head: str, theirs: str, paths: Collection[str], *, is_merged: bool) -> Return:
+    """A conflict of the commits alone stops the command, but in other files it does not touch the changes."""
+    changes = [change for change in worktree_changes.find(here.root) if change.mode is not None]
+    with trial_merge.opened(here.root, here.common_dir, here.settings, drivers_as_text=True) as merger:
+        entries = worktree_changes.entries(here.root, changes, Attributes(here.common_dir), merger.read_one)
+        (edited,) = merger.commit([NewCommit([head], entries=entries)])
+        if not is_merged:  # a pop merges with HEAD as the base
+            tree = git.output(here.root, "rev-parse", f"{theirs}^{{tree}}")
+            (theirs,) = merger.commit([NewCommit([head], tree)])
+        alone, with_changes = merger.merge([(head, theirs), (edited, theirs)])
+    if isinstance(alone, str) or isinstance(with_changes, str):
+        return "unknown"
+    if with_changes.conflicts.keys() - alone.conflicts.keys():
+        return "conflict"
+    is_apart = with_changes.conflicts == alone.conflicts and alone.conflicts.keys().isdisjoint(paths)
+    return "clean" if is_apart else "unknown"

@@ -1,0 +1,133 @@
+"""Do the person's edits outlast a switch, or a stash that the same command line pops?
+
+Functions may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Sequence
+
+from synapse_git.base import repo_paths
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.head import autostashes
+from synapse_hub.guard.rules.head.head_route import HeadRoute
+from synapse_hub.guard.rules.model.facts import Return
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
+from synapse_hub.guard.work import prompts
+
+_NEWEST_ENTRY = ("stash@{0}", "refs/stash@{0}")
+
+
+def typed_files(scene: Scene, here: Checkout) -> set[str] | None:
+    """The tracked files in which the person may have typed since the prompt; None without one."""
+    recorder = scene.recorder(here)
+    prompt = prompts.of_turn(recorder.store, scene.agent)
+    if prompt is None:
+        return None
+    return prompts.typed_since(recorder, here, prompt)
+
+
+def disturbed_by_switch(scene: Scene, here: Checkout, switch: MovesHead, edited: Sequence[str]) -> tuple[str, ...]:
+    """The files about which a switch has to ask. ``edited``: those with the person's edits."""
+    doubtful = scene.files_of(here, "either")
+    if not edited and not doubtful:
+        return ()
+    typed = typed_files(scene, here)
+    if typed is None:
+        return tuple(edited)
+    if typed:
+        return tuple(sorted({*edited, *typed.intersection(doubtful)}))
+    if _are_carried(scene, here, switch, edited):
+        return ()
+    return tuple(edited)
+
+
+def _are_carried(scene: Scene, here: Checkout, switch: MovesHead, edited: Collection[str]) -> bool:
+    """Does Git either leave these files as they are, or refuse the switch?"""
+    if switch.merges or not switch.checks_files:
+        return False
+    # Git silently restores a deleted file, and absorbs a staged change that the target has too.
+    fragile = autostashes.differing(here, "--cached").intersection(edited)
+    fragile.update(path for path in edited if not scene.unfinished(here)[path].copy.mode)
+    if not fragile:
+        return True
+    route = HeadRoute(here)
+    for step, effect in (*scene.earlier_effects(here), (scene.current, switch)):
+        route.follow(step, effect)
+    if route.position.merged or not git.commit_id(here.root, route.position.start):
+        return False
+    return fragile.isdisjoint(autostashes.differing(here, "HEAD", route.position.start))
+
+
+def after_pop(scene: Scene, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
+    """How ``paths`` come back from the current step's stash; '' if that is no reason to let it run."""
+    between, pop = _steps_until_pop(scene, here)
+    if _loses_staging(scene, here, stash, pop, paths):
+        return "unstaged"
+    if pop is None or stash.files == "all":
+        return ""
+    typed = typed_files(scene, here)
+    if typed is None or typed:
+        return ""
+    if any(_writes_into(here, step, paths) for step in between):
+        return "unknown"
+    route = HeadRoute(here)
+    for step, effect in scene.earlier_effects(here):
+        route.follow(step, effect)
+    for step in between:
+        if _runs_in(scene, here, step):
+            for effect in step.effects:
+                route.follow(step, effect)
+    return autostashes.at_position(here, route.position, paths)
+
+
+def _loses_staging(
+    scene: Scene, here: Checkout, stash: Discards, pop: TakesStash | None, paths: Collection[str]
+) -> bool:
+    if "--keep-index" in stash.options:  # the pop may conflict with the part that has stayed
+        return autostashes.is_partly_staged(here, paths)
+    if pop and pop.restores_index:
+        return False
+    return autostashes.is_partly_staged(here, paths) or autostashes.unstages_persons_changes(scene, here, paths)
+
+
+def _steps_until_pop(scene: Scene, here: Checkout) -> tuple[list[Step], TakesStash | None]:
+    """The steps before the next use of the stash, and that use if it pops the current step's entry."""
+    between: list[Step] = []
+    for step in scene.later_steps():
+        if step.is_git and step.effects and not step.directory:
+            break
+        if not step.name.startswith("git stash") or not step.effects:
+            between.append(step)
+            continue
+        match step.effects[-1]:
+            case TakesStash(entry, "pop") as pop if entry in _NEWEST_ENTRY and _runs_in(scene, here, step):
+                return between, pop
+        break
+    return between, None
+
+
+def _runs_in(scene: Scene, here: Checkout, step: Step) -> bool:
+    """Is it a Git command in ``here``? A directory that does not exist yet may become a worktree."""
+    if not step.is_git or not os.path.isdir(step.directory):
+        return False
+    there = scene.checkout(step.directory)
+    return there is not None and there.root == here.root
+
+
+def _writes_into(here: Checkout, step: Step, paths: Collection[str]) -> bool:
+    """Does the step write or remove one of ``paths``? Git then refuses the pop."""
+    changed: list[str] = []
+    for effect in step.effects:
+        if isinstance(effect, Writes):
+            changed.append(effect.path)
+        elif isinstance(effect, Removes):
+            changed += effect.paths
+    root = os.path.realpath(here.root)
+    for target in map(os.path.realpath, changed):
+        if any(repo_paths.covers(target, f"{root}/{path}") for path in paths):
+            return True
+    return False

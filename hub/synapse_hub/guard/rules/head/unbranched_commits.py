@@ -1,0 +1,66 @@
+"""Commits that only a detached HEAD holds. They go with an aborted rebase, a removed worktree, or a switch."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise, takewhile
+
+from synapse_git.merging import merged_branches
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts.head_moves import Action
+from synapse_hub.guard.rules.head import named_commits
+from synapse_hub.guard.rules.model.facts import OWN, DroppedCommits, Fact
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.work.authorship import rebase_step_key
+from synapse_hub.guard.work.git_operation import rebase_key
+
+_MAX_LOG_ENTRIES = 1000
+
+
+def aborted(scene: Scene, here: Checkout) -> Iterator[Fact]:
+    """The commits of a rebase that hold new work: resolved conflicts, and what was committed at a stop.
+
+    Plain picks are left out, since the branch still has their originals.
+    """
+    moves = pairwise(refs.head_log(here.git_dir, _MAX_LOG_ENTRIES))
+    since_start = takewhile(lambda pair: Action.parse(pair[0].message).step != "start", moves)
+    alone = _on_no_ref(scene, here)
+    makers = {}
+    for new, old in since_start:
+        if new.commit in alone and _is_by_hand(new.message):
+            makers[new.commit] = scene.maker(here, "rebase", rebase_step_key(here.git_dir, old.commit))
+    if makers:
+        commits = named_commits.of_others(here, makers)
+        yield DroppedCommits("", frozenset(makers.values()), tip=refs.head(here.git_dir), commits=commits)
+
+
+def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact]:
+    """The commits that were made on a detached HEAD, which now goes away or to the commit ``target``."""
+    head = refs.head(here.git_dir)
+    if not head or refs.branch(here.git_dir):
+        return
+    if rebase_key(here.git_dir):
+        yield from aborted(scene, here)
+        return
+    alone = _on_no_ref(scene, here, *filter(None, [target]))
+    log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if alone else []
+    made = [entry.commit for entry in log if entry.commit in alone and Action.parse(entry.message).commits]
+    makers = {commit: scene.hurt_by_dropping(here, commit) for commit in made}
+    authors = frozenset(makers.values())
+    if authors <= {OWN}:
+        return
+    if not merged_branches.is_merged(here.root, head, merged_branches.likely_targets(here.root, head)):
+        yield DroppedCommits("", authors, tip=head, commits=named_commits.of_others(here, makers))
+
+
+def _is_by_hand(message: str) -> bool:
+    action = Action.parse(message)
+    return action.verb == "commit" or action.step == "continue"
+
+
+def _on_no_ref(scene: Scene, here: Checkout, *besides: str) -> set[str]:
+    kept = ["--branches", "--remotes", "--tags", "--ignore-missing", *besides, *scene.kept_commits()]
+    return set(
+        git.output(here.root, "rev-list", f"--max-count={_MAX_LOG_ENTRIES}", "HEAD", "--not", *kept, "--").split()
+    )

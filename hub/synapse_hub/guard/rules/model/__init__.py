@@ -1,0 +1,1 @@
+"""The facts, and what all look-ups share."""

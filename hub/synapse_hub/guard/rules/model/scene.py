@@ -1,0 +1,244 @@
+"""What the look-ups for one call of an agent share: who acts, and what has been read of each checkout."""
+
+from __future__ import annotations
+
+import glob
+import math
+import os
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from synapse_git.agents import agent_names
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.makers import Kind
+from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.store import FileSet
+from synapse_git.repo import git, uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GITLINK
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.rules.model.facts import INHERITED, OWN, PERSON, AtWork, Owner, Place, owner_of
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.shell.model.effects import Effect, Keeps, MovesBranch, MovesHead, Step
+from synapse_hub.guard.work.authorship import Authorship
+from synapse_hub.guard.work.checkouts import CheckoutLookup, Checkouts
+from synapse_hub.guard.work.work_owners import WorkOwners, changed_lately
+from synapse_hub.service.services import Services
+
+
+@dataclass(frozen=True)
+class Guard:
+    """The parts of the hub that the look-ups, and the layers above them, ask."""
+
+    services: Services
+    checkouts: Checkouts
+    sessions: Sessions
+    work: WorkOwners
+    authorship: Authorship
+    presence: Presence
+    claims: ClaimChecks
+
+    def works_in(self, agent: str, here: Checkout) -> bool:
+        """Was ``agent`` started in ``here``, did it make that worktree, or has it written there?"""
+        return self.sessions.may_work(agent, here.root) or self.presence.has_worked_in(agent, here)
+
+    def scene(self, author: Author, here: Checkout) -> Scene:
+        """For a check that has no tool call of its own, such as that of a Git hook."""
+        return Scene(self, author, here, CheckoutLookup(self.checkouts, here))
+
+
+class Scene:
+    """``home``: the checkout around ``directory``, where the call begins. ``began``: no older sync point will do.
+
+    ``steps``: the whole command line.
+    ``earlier``: the steps of the command line that are looked up already, without those that Git will refuse;
+    ``git_refuses``: there is such a step. ``current``: the step that is being looked up. ``touched``: by root, the
+    checkouts and the paths that the call changes, as claims spell them. ``doubted``: the names of the steps for which
+    `has_succeeded` has said no. Methods may raise `CheckoutError`.
+    """
+
+    def __init__(
+        self,
+        guard: Guard,
+        author: Author,
+        home: Checkout | None,
+        checkouts: CheckoutLookup,
+        directory: str = "",
+        began: float = math.inf,
+    ) -> None:
+        self.hub = guard.services.hub
+        self.sessions = guard.sessions
+        self.work = guard.work
+        self.presence = guard.presence
+        self.claims = guard.claims
+        self.checkouts = checkouts
+        self.author = author
+        self.agent = author.name
+        self.home = home
+        self.steps: list[Step] = []
+        self.earlier: list[Step] = []
+        self.current = Step("", "", ())
+        self.git_refuses = False
+        self.doubted: dict[str, None] = {}
+        self.touched: dict[str, tuple[Checkout, dict[str, None]]] = {}
+        self.authorship = guard.authorship
+        self._directory = directory
+        self._began = began
+        self._unfinished: dict[str, dict[str, FileState]] = {}
+        self._checkouts: dict[str, Checkout | None] = {}
+
+    def checkout(self, directory: str) -> Checkout | None:
+        """The guarded checkout around ``directory``."""
+        if directory not in self._checkouts:
+            self._checkouts[directory] = self.checkouts.around(directory)
+        return self._checkouts[directory]
+
+    def place(self, here: Checkout) -> Place:
+        return Place(here.root, self._directory == here.root, self.agent)
+
+    def touch(self, here: Checkout, paths: Sequence[str], *, spelled: bool = False) -> None:
+        """The call changes ``paths``, so claims on them stand against it."""
+        known = self.touched.setdefault(here.root, (here, {}))[1]
+        known.update(dict.fromkeys(paths if spelled else changed_paths.in_tree(paths, here)))
+
+    def earlier_effects(self, here: Checkout) -> list[tuple[Step, Effect]]:
+        """What the command line has done in ``here`` by now."""
+        steps = [step for step in self.earlier if step.directory and step.is_git]
+        steps = [step for step in steps if (there := self.checkout(step.directory)) and there.root == here.root]
+        return [(step, effect) for step in steps for effect in step.effects]
+
+    def later_steps(self) -> list[Step]:
+        for index, step in enumerate(self.steps):
+            if step is self.current:
+                return self.steps[index + 1 :]
+        return []
+
+    def has_succeeded(self, step: Step) -> bool:
+        """Can the current step rely on the earlier ``step``? Only ``&&`` keeps it from running after a failure."""
+        if self.current.order.requires(step.order):
+            return True
+        self.doubted[step.name] = None
+        return False
+
+    def kept_commits(self) -> list[str]:
+        """The commits at which the command line has made a branch or a tag, or that it has pushed, by now."""
+        steps = (step for step in self.earlier if os.path.isdir(step.directory) and self.checkout(step.directory))
+        kept = ((step, one) for step, one in _keeping(steps) if _is_new_ref(step, one) or self.has_succeeded(step))
+        return [commit for step, one in kept if (commit := git.commit_id(step.directory, one.revision))]
+
+    def deleted_branches(self) -> list[str]:
+        """The branches that the command line deletes, up to and including the current step."""
+        effects = (effect for step in (*self.earlier, self.current) for effect in step.effects)
+        names = (effect.branch for effect in effects if isinstance(effect, MovesBranch) and not effect.to)
+        return [name for name in names if not glob.has_magic(name)]
+
+    def recorder(self, here: Checkout) -> Recorder:
+        """The checkout's recorder, synced for this call."""
+        return self.work.synced(here, self._began).recorder
+
+    def unfinished(self, here: Checkout) -> dict[str, FileState]:
+        """The files that differ from HEAD on the disk, without ignored ones."""
+        if here.root not in self._unfinished:
+            recorder = self.recorder(here)
+            self._unfinished[here.root] = recorder.store.files(recorder.id, FileSet.NOT_IGNORED)
+        return self._unfinished[here.root]
+
+    def ignored(self, here: Checkout) -> dict[str, FileState]:
+        recorder = self.recorder(here)
+        return recorder.store.files(recorder.id, FileSet.IGNORED)
+
+    def owners(self, writers: Iterable[Writer], here: Checkout | None = None) -> frozenset[Owner]:
+        """``here``: the checkout of their lines. What is left over where the agent does not work is the person's."""
+        # The person sorts first, and so is the one who stays among equal owners.
+        owners = frozenset(owner_of(writer, self.agent, self.sessions) for writer in sorted(writers))
+        left_over = {owner for owner in owners if owner.kind == "inherited" and owner.name}
+        if left_over and here and not self.sessions.may_work(self.agent, here.outer.root):
+            return owners - left_over | {PERSON}
+        return owners
+
+    def files_of(self, here: Checkout, *kinds: str) -> list[str]:
+        """The unfinished files in which an owner of one of these kinds has changes."""
+        files = self.unfinished(here).items()
+        return [
+            path for path, state in files if any(one.kind in kinds for one in self.owners(state.ownership.owners, here))
+        ]
+
+    def maker(self, here: Checkout, kind: Kind, key: str) -> Owner:
+        """Who made a commit or a stash entry, or began an operation.
+
+        A commit is inherited if its session has ended, and made it before this agent's session began. So is a rebase
+        or a stash entry that such a session has left in this checkout.
+        """
+        made = self.authorship.author(here, kind, key)
+        if made.agent and agent_names.related(made.agent, self.agent):
+            return OWN
+        if made.agent and self.sessions.is_live(made.agent):
+            return Owner("agent", made.agent)
+        session = self.sessions.get(top(self.agent))
+        if not (made.by_session and session and made.at < session.began):
+            return PERSON
+        if kind == "stash":
+            recorder = self.work.checkout(here).recorder
+            if key not in recorder.store.stashes_with_work().get(recorder.id, ()):
+                return PERSON
+        is_left_over = kind == "commit" or not made.agent or self.sessions.is_left_over([made.agent], self.agent)
+        return INHERITED if is_left_over else PERSON
+
+    def hurt_by_dropping(self, here: Checkout, commit: str) -> Owner:
+        """Its maker, or the person if the agent has committed the person's work."""
+        maker = self.maker(here, "commit", commit)
+        return PERSON if maker == OWN and self.authorship.author(here, "commit", commit).has_persons_work else maker
+
+    def at_work(self, here: Checkout, committed: Collection[str] = ()) -> AtWork:
+        """Who else works in ``here``. A person's new files, and edits older than a day, may just lie about."""
+        agents: set[str] = set()
+        edited = []
+        for path, state in self.unfinished(here).items():
+            others = [one for one in self.owners(state.ownership.owners, here) if one.kind in ("agent", "person")]
+            if others and path not in committed and changed_lately(f"{here.root}/{path}", missing=True):
+                agents.update(one.name for one in others if one.name)
+                if PERSON in others and state.base and state.copy.mode != GITLINK:
+                    edited.append(path)
+        claims = self.claims.machine.in_worktree(here.tree())
+        claims = [claim for claim in claims if not self.claims.persons.is_typed(claim)]
+        holders = {claim.owner for claim in claims if not agent_names.related(claim.owner, self.agent)}
+        agents.update(agent_names.at_work(holders, self.sessions.env) if holders else ())
+        hidden = hidden_files(here, edited)
+        return AtWork(tuple(sorted(agents)), tuple(path for path in edited if path not in hidden))
+
+    def sessions_in(self, here: Checkout) -> list[str]:
+        """The other agents that have a session open in ``here``."""
+        return [one for one in self.sessions.in_checkout(here.root) if not agent_names.related(one, self.agent)]
+
+
+def _keeping(steps: Iterable[Step]) -> Iterator[tuple[Step, Keeps]]:
+    """A switch to a new branch keeps its start too, unless an earlier switch has changed what ``HEAD`` means."""
+    has_switched = False
+    for step in steps:
+        for effect in step.effects:
+            if isinstance(effect, Keeps):
+                yield step, effect
+            elif isinstance(effect, MovesHead):
+                if effect.how == "new branch" and effect.name and not has_switched:
+                    yield step, Keeps(effect.target, f"refs/heads/{effect.name}")
+                has_switched = True
+
+
+def _is_new_ref(step: Step, effect: Keeps) -> bool:
+    """Making a branch or a tag fails only if its name is taken."""
+    return bool(effect.ref) and not step.order.succeeded and not git.commit_id(step.directory, effect.ref)
+
+
+def hidden_files(here: Checkout, paths: Collection[str]) -> dict[str, str]:
+    """Those of ``paths`` that are marked ``S`` for skip-worktree, or ``h`` for assume-unchanged."""
+    listed = listed_paths(here.root, "ls-files", "-v", "-z", "--", *uncommitted.specs(paths)) if paths else []
+    return {line[2:]: "S" if line[0] in "Ss" else "h" for line in listed if line[0] == "S" or line[0].islower()}
+
+
+def listed_paths(directory: str, *arguments: str) -> list[str]:
+    """What Git lists with ``-z``. Raises: CheckoutError."""
+    return git.output(directory, *arguments).split("\0")[:-1]

@@ -1,0 +1,1 @@
+"""Whose stash entry a command takes."""
