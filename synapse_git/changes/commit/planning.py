@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.commit import committing
+from synapse_git.changes.commit import committing, turn_results
 from synapse_git.changes.commit.committing import Part
+from synapse_git.changes.commit.turn_results import TurnResult
 from synapse_git.changes.dividing import file_cuts
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
 from synapse_git.changes.dividing.divide import divide
+from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import EXECUTABLE, FileWork, Work, by, matches, names_of
 from synapse_git.history.lines import line_owners, line_refactorings
@@ -25,7 +27,7 @@ class WriterInFile(NamedTuple):
 
 
 class Request(NamedTuple):
-    """``writers``: as `by` takes them. ``force``: the reasons in `DOUBTS` tie nothing.
+    """``writers``: as `by` takes them. ``force``: the reasons in `DOUBTS` and ``superseded`` tie nothing.
 
     ``takes_whole_files``: a file that is one piece may go in with all that the others did to it.
     ``included``: others' changes that go in too, to try out what the commit needs.
@@ -41,11 +43,15 @@ class Request(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """``parts`` may be committed only if there are no ``ties``. ``cuts``: what was checked for them."""
+    """``parts`` may be committed only if there are no ``ties``. ``cuts``: what was checked for them.
+
+    ``shortened``: the paths that go in as a turn left them, but for lines that were deleted since.
+    """
 
     parts: list[Part]
     ties: list[Tie]
     cuts: Sequence[Cut] = ()
+    shortened: Sequence[str] = ()
 
     @property
     def others(self) -> Writers:
@@ -60,22 +66,52 @@ def plan(work: Work, request: Request) -> Plan:
     for writer, path in request.included:
         writers_in.setdefault(path, [*request.writers]).append(writer)
     chosen_in = {path: by(*writers) for path, writers in writers_in.items()}
-    parts = []
+    results = _turn_results(work, files, request)
+    parts, ties = [], list[Tie]()
     for file in files:
-        if file.path in chosen_in or matches(file.path, request.pathspecs):
-            parts += committing.parts([file], chosen_in.get(file.path, chosen))
-    if not parts or not any(file.others(chosen) for file in files):
-        return Plan(parts, [])
+        if file.path in results:
+            parts.append(results[file.path].part)
+            ties += results[file.path].rewritten
+        elif file.path in chosen_in or matches(file.path, request.pathspecs):
+            for part in committing.parts([file], chosen_in.get(file.path, chosen)):
+                parts.append(part)
+                ties += _of_whole_file(part, chosen_in.get(file.path, chosen))
+    shortened = [path for path, result in results.items() if result.lacks_lines]
+    if not parts or not (ties or any(file.others(chosen) for file in files)):
+        return Plan(parts, [], shortened=shortened)
     asked = {part.file.path: part for part in parts}
-    ties = [tie for part in parts for tie in _of_whole_file(part, chosen_in.get(part.file.path, chosen))]
-    cuts = []
+    cuts = [result.cut for result in results.values() if result.cut]
     for file in file_cuts.relevant(files, asked):
+        if file.path in results:
+            continue
         if cut := _cut(work, file, chosen_in.get(file.path, chosen), asked.get(file.path)):
             cuts.append(cut)
             ties += _outdated_lines(cut, request) if file.path in asked else ()
-    ties = [*divide(work, cuts), *ties]
-    allowed = dict.fromkeys(DOUBTS, request.force) | {"one_piece": request.takes_whole_files}
-    return Plan(parts, [tie for tie in ties if tie.left_out and not allowed.get(tie.reason)], cuts)
+    whole = results.keys() - shortened
+    ties[:0] = [tie for tie in divide(work, cuts) if not (tie.path in whole and _is_to_later_turns(work, tie))]
+    allowed = dict.fromkeys((*DOUBTS, "superseded"), request.force) | {"one_piece": request.takes_whole_files}
+    return Plan(parts, [tie for tie in ties if tie.left_out and not allowed.get(tie.reason)], cuts, shortened)
+
+
+def _turn_results(work: Work, files: Sequence[FileWork], request: Request) -> dict[str, TurnResult]:
+    """By path, the files that go in as the chosen turns left them."""
+    # Advice tries the commit out with more writers, whose lines those versions lack.
+    if not isinstance(work, TurnWork) or list(request.writers) != [work.agent]:
+        return {}
+    widened = {change.path for change in request.included}
+    paths = {stored.path for stored in work.chosen_entries()} - widened
+    results = {}
+    for file in files:
+        if file.path in paths and matches(file.path, request.pathspecs) and (result := turn_results.of(work, file)):
+            results[file.path] = result
+    return results
+
+
+def _is_to_later_turns(work: Work, tie: Tie) -> bool:
+    """A version that a turn has left cannot need what was written only afterwards."""
+    if not isinstance(work, TurnWork):
+        return False
+    return all(turn_number(writer.name) > max(work.numbers) for writer in tie.left_out)
 
 
 def with_all_needed(work: Work, request: Request, tied: Plan) -> list[str]:

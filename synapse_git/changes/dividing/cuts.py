@@ -16,7 +16,18 @@ from synapse_git.languages import parsers
 from synapse_git.languages.source import Source
 
 Reason = Literal[
-    "rewrite", "outdated", "touch", "move", "rename", "syntax", "name", "filter", "one_piece", "unverified", "unparsed"
+    "rewrite",
+    "outdated",
+    "superseded",
+    "touch",
+    "move",
+    "rename",
+    "syntax",
+    "name",
+    "filter",
+    "one_piece",
+    "unverified",
+    "unparsed",
 ]
 # These ties are only a doubt, so `commit --force` and `split --force` override them.
 DOUBTS: tuple[Reason, ...] = ("name", "unparsed")

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import stat
 from collections.abc import Collection, Iterable, Sequence
-from itertools import islice, tee
+from itertools import dropwhile, islice, takewhile, tee
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -27,6 +29,14 @@ def turn_number(name: str) -> int:
     """The turn that a writer of a `TurnWork` stands for; 0 for any other writer."""
     number = name.removeprefix(_PREFIX)
     return int(number) if number != name and number.isdecimal() else 0
+
+
+class TurnSpan(NamedTuple):
+    """A file as some turns found it and left it, and the writes since."""
+
+    found: Blob
+    left: Blob
+    later: Sequence[Write]
 
 
 class TurnWork(Work):
@@ -65,6 +75,35 @@ class TurnWork(Work):
         if lines is not None and file.state.stored:
             return [line._replace(text=line.text.replace(b"\n", b"\r\n")) for line in lines]
         return lines
+
+    def span_in(self, file: FileWork) -> TurnSpan | None:
+        """None if somebody else wrote the file between the chosen turns' writes, or has overruled those."""
+        recorded = self._whole.file(file.path)
+        if recorded is None or not stat.S_ISREG(file.mode) or file.is_filtered or file.origin:
+            return None
+        chosen = self._of_turn(min(self.numbers))
+        entries = [*dropwhile(lambda stored: self._writer(stored) != chosen, self._uncommitted_entries(file.path))]
+        if not entries or self._is_overruled(recorded, entries):
+            return None
+        found, writes = self._writes(file, entries)
+        own = [*takewhile(lambda write: write.writer == chosen, writes)]
+        later = writes[len(own) :]
+        if found is None or not own or any(write.writer == chosen for write in later):
+            return None
+        left = own[-1].result
+        if left is None or not stat.S_ISREG(left.mode):
+            return None
+        if left.mode == found.mode or not self.records_modes:
+            left = left._replace(mode=file.earlier_mode)
+        return TurnSpan(found, left, later)
+
+    def _is_overruled(self, recorded: FileWork, entries: Sequence[Stored]) -> bool:
+        """Has an undo or another writer taken back or changed the agent's lines? The line owners know what is left."""
+        if any(stored.entry.undone or stored.entry.victims for stored in entries):
+            return True
+        if any(owner.is_doubtful for owner in recorded.owners):
+            return True
+        return any(run.corrects or (run.added_by and run.removed_by) for run in recorded.state.ownership.runs or ())
 
     def _relabelled(self, path: str, state: FileState) -> FileState:
         key = (path, state.base, state.copy.blob)

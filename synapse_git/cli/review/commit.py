@@ -55,7 +55,10 @@ _SHOWN = 10
     help="Only what the agent changed in turn N; see `turns`. Repeat it for several.",
 )
 @click.option(
-    "--force", is_flag=True, help="Commit even if a definition would be missing, or no parser can check the result."
+    "--force",
+    is_flag=True,
+    help="Commit even if a definition would be missing, no parser can check the result, "
+    "or a later turn has rewritten lines.",
 )
 @click.option("--no-corrections", is_flag=True, help="Leave out the user's corrections of the agent's lines.")
 @click.option("-a", is_flag=True, expose_value=False, help="No effect: all of the writer's changes go in anyway.")
@@ -192,7 +195,7 @@ def _plan(context: Context, work: Work, request: commit_plan.Request, call: Comm
     asked = request._replace(takes_whole_files=takes_whole_files)
     plan = tied_doubts.plan(work, asked)
     if isinstance(work, TurnWork) and not plan.ties:
-        _check_whole_turns(work, pathspecs)
+        _check_whole_turns(work, pathspecs, plan)
     if not plan.parts:
         work_access.mention_uncertain(context, work, names, pathspecs, call.of(names))
         work_access.mention_submodules(work, names, pathspecs, call.of(names))
@@ -207,7 +210,7 @@ def _plan(context: Context, work: Work, request: commit_plan.Request, call: Comm
     return plan
 
 
-def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str]) -> None:
+def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str], plan: commit_plan.Plan) -> None:
     """Name the files in which nothing of the turns is left. Raises: Refused, if a part was moved to another file."""
     gaps = turn_gaps.find(work, pathspecs)
     if gaps.moved:
@@ -218,8 +221,11 @@ def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str]) -> None:
             raise _refused(detail, "Leave out --turn to commit all of the agent's work, or name only the other files")
         options = " ".join(f"--turn {number}" for number in numbers)
         raise _refused(detail, f"Add {options} to commit them together, or name only the other files")
-    if gaps.gone:
-        output.message(f"Left out, since a later change has removed what the turn wrote: {output.listed(gaps.gone)}")
+    if plan.shortened:
+        files = output.listed(plan.shortened)
+        output.message(f"Left out, since a later change has deleted them: lines in {files}. The commit may need them")
+    if gone := sorted(set(gaps.gone) - {part.file.path for part in plan.parts}):
+        output.message(f"Left out, since a later change has removed what the turn wrote: {output.listed(gone)}")
 
 
 def _called(context: Context, writers: Writers) -> str:
@@ -275,7 +281,7 @@ def _report(context: Context, work: Work, names: Sequence[str], plan: commit_pla
     notes = []
     for part in planned:
         path, others = repo_paths.show(part.file.path), part.file.others(chosen)
-        whose = _called(context, others)
+        whose = _called(context, others) or "later turns"
         if part.partial:
             notes.append(f"{path} was partly committed: the changes by {whose} stay uncommitted.")
         elif others and part.file.owned.lines is None:
@@ -318,8 +324,12 @@ def _whether_tested(context: Context, work: Work, names: Sequence[str], planned:
 
 
 def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
-    touch_ups = line_owners.touch_ups(part.file.owned.lines or ())
-    writers = (writer for line, touch_up in touch_ups if any(map(chosen, line.added_by)) for writer in touch_up.by)
+    writers = NOBODY
+    for line, touch_up in line_owners.touch_ups(part.file.owned.lines or ()):
+        # A file that goes in as a turn left it has none of the later ones.
+        is_committed = line.text.rstrip(b",\r\n") in (part.blob.content or b"")
+        if is_committed and any(map(chosen, line.added_by)):
+            writers |= touch_up.by
     return frozenset(writer for writer in writers if not chosen(writer))
 
 

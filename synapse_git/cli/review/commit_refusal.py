@@ -32,7 +32,7 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
     places = [f"{tie.place}: {tie.detail}" for tie in plan.ties[:_SHOWN]]
     if len(plan.ties) > _SHOWN:
         places.append(texts.count(len(plan.ties) - _SHOWN, "more place"))
-    is_later = any(tie.reason != "outdated" for tie in plan.ties)
+    is_later = any(tie.reason not in ("outdated", "superseded") for tie in plan.ties)
     relation = "build on uncommitted ones of" if is_later else "were rewritten by"
     detail = f"the changes of {own} {relation} {others}. {'; '.join(places)}. Nothing was committed"
     if isinstance(work, TurnWork):
@@ -43,6 +43,8 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
         fix = _for_agent(context, work, request, plan, call)
     if all(tie.reason == "name" for tie in plan.ties):
         fix = f"If the name is also defined elsewhere, add --force. {fix}"
+    elif all(tie.reason in ("name", "superseded") for tie in plan.ties):
+        fix = f"{fix}. If the earlier text holds no secret, add --force to commit it as it was"
     elif any(tie.reason == "unparsed" for tie in plan.ties):
         fix = " ".join([*_without_parser(context, work, request, plan, call), fix])
     return Refused(output.problem("", detail) | {"fix": fix})
