@@ -22,7 +22,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Cause
 from synapse_git.history.recording import entries, moved_files, settled_stamps, shares
 from synapse_git.history.recording.block_moves import BlockMoves
-from synapse_git.history.recording.by_git import committed_touch_ups, parking
+from synapse_git.history.recording.by_git import committed_touch_ups, committed_versions, parking
 from synapse_git.history.recording.by_git.git_moves import GitMoves
 from synapse_git.history.recording.by_git.merge_result import MergeResult
 from synapse_git.history.recording.by_git.mixed_calls import MixedCalls
@@ -197,6 +197,7 @@ class Recorder:
             for step in steps[:-1]:
                 yield save_earlier(reading, *step)
             drafts.append(draft(*steps[-1], self.store.blobs, reader, self._renames, names))
+        committed_versions.assign_removals(self.store, self.id, self.tree.git_dir, drafts)
         yield self._save(drafts, survival, git_returns, head)
 
     def _versions(self, readings: Collection[Reading], reader: Reader) -> Versions:

@@ -62,6 +62,7 @@ def test_a_block_that_was_moved_and_edited_goes_in_whole(box):
     repo = after_turns(box, TOTAL + rest, rest + ROUNDED)
     assert commit(box, 1, "--force").code == 0
     assert repo.git("show", "HEAD:a.py") == BASE + TOTAL + rest
+    assert [row["writer"] for row in box.synapse("diff", "--json").json()["writers"]] == ["ana"]
 
 
 def test_what_you_wrote_during_the_turn_stays_out(box):

@@ -1,0 +1,54 @@
+"""After a commit of a file's earlier version, find who has removed the lines that only HEAD has now.
+
+Line owners keep no trace of a line that one writer has added and removed again, so the removal would be the person's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import FRESH, Undone
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import refs
+
+_MAX_ENTRIES = 50
+
+
+def assign_removals(store: Store, worktree: int, git_dir: str, drafts: Iterable[Draft]) -> None:
+    """Raises: CheckoutError."""
+    for draft in drafts:
+        lines = draft.owned.lines or ()
+        if draft.changed or not any(line.removed_by == FRESH for line in lines):
+            continue
+        # A reset also gives HEAD new lines, but those have nothing to do with the recorded writes.
+        if any(move.message.startswith("commit") for move in refs.head_log(git_dir, 1)):
+            removals = _removals(store, worktree, draft.path)
+            # The diff against HEAD may pick other lines than the writes did. With one writer, those are its own too.
+            if len({owner.name for removal in removals for owner in removal.owners}) == 1:
+                unowned = tuple(line_matching.fingerprint(line.text) for line in lines if line.removed_by == FRESH)
+                removals.append(Undone(removals[0].owners, removed=unowned))
+            draft.owned = draft.owned._replace(lines=line_owners.settle(lines, FRESH, removals))
+
+
+def _removals(store: Store, worktree: int, path: str) -> list[Undone]:
+    """What each write has removed since the file was as in HEAD, newest first."""
+    removals = []
+    for stored in store.latest_entries_of(worktree, path, _MAX_ENTRIES):
+        entry = stored.entry
+        if entry.before is None:
+            break
+        before = _lines(store, entry.before)
+        for hunk in line_matching.hunks(before, _lines(store, entry.after)):
+            removed = tuple(map(line_matching.fingerprint, before[hunk.start : hunk.end]))
+            removals.append(Undone(frozenset({entry.writer}), removed=removed))
+    return removals
+
+
+def _lines(store: Store, copy: Copy) -> list[bytes]:
+    if not copy.blob or copy.size > HISTORY_MAX_FILE_BYTES:
+        return []
+    return line_matching.split(store.blobs.get(copy.blob) or b"")
