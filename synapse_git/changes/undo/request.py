@@ -83,6 +83,7 @@ class Request(NamedTuple):
     ``with_doubtful``: also take the changes that are the agent's or the person's.
     ``lines``: in these files, only the changes there. ``changes``: only the `Offer`s with these ids.
     ``lists_changes``: return the offers, and change nothing. ``committed``: also what the turns have in commits.
+    ``turns``: only the changes of these turns. ``with_corrections``: also the person's corrections of their lines.
     """
 
     writer: str
@@ -101,6 +102,12 @@ class Request(NamedTuple):
     changes: Sequence[str] = ()
     lists_changes: bool = False
     committed: bool = False
+    turns: Sequence[int] = ()
+    with_corrections: bool = False
+
+    @property
+    def is_of_turns(self) -> bool:
+        return bool(self.last or self.turn or self.since or self.turns)
 
     @property
     def acting(self) -> Writer:
@@ -147,7 +154,8 @@ class Done(msgspec.Struct, frozen=True):
 class Left(msgspec.Struct, frozen=True):
     """Changes that stay, from ``line`` on or, with 0, in the whole file. ``writers``: the others who are involved.
 
-    ``turns``: the agent's own later turns that have built on the changes.
+    ``turns``: the agent's own later turns that have built on the changes. ``lines``: the text at stake.
+    ``correction``: only the person has built on them.
     """
 
     path: str
@@ -156,13 +164,19 @@ class Left(msgspec.Struct, frozen=True):
     line: int = 0
     detail: str = ""
     turns: Sequence[int] = ()
+    lines: Sequence[str] = ()
+    correction: bool = False
 
 
 class Updated(msgspec.Struct, frozen=True):
-    """An ignored file that stays as the turn left it. ``at``: the time of its earlier copy, 0 if there is none."""
+    """An ignored file that stays as the turn left it. ``at``: the time of its earlier copy, 0 if there is none.
+
+    ``outdated``: the copy may lack changes from before the turn.
+    """
 
     path: str
     at: float
+    outdated: bool = False
 
 
 class Unstaged(msgspec.Struct, frozen=True):
@@ -187,6 +201,8 @@ class Outcome(NamedTuple):
     ``refused``: nothing is undone, for the reasons in ``left``. ``id``: names this undo for `recover --undo`.
     ``unchecked``: the paths without a check of names.
     ``changes``: the listed ones, or the chosen ones if those are only a part.
+    ``forced``: the conflicts that a forced undo wrote over. ``unparsable``: the paths whose syntax that broke.
+    ``corrections``: the person's lines that go along, as the files had them before the undo.
     """
 
     done: list[Done]
@@ -200,3 +216,6 @@ class Outcome(NamedTuple):
     id: str = ""
     unchecked: Sequence[str] = ()
     changes: Sequence[Offer] = ()
+    forced: Sequence[Left] = ()
+    unparsable: Sequence[str] = ()
+    corrections: Sequence[LineRange] = ()

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from enum import StrEnum
 
 import msgspec
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.history.storage.store import HistoryError, Store
+from synapse_git.history.storage.store import HistoryError, Store, Stored
 
 FORMAT = 1
 
@@ -75,11 +75,25 @@ def read(store: Store) -> list[Activity]:
     return [activity for activity in activities if activity.format <= FORMAT]
 
 
-def undone_turns(store: Store) -> set[tuple[str, int]]:
-    """By agent and number. A recovery may have reversed any earlier undo, so none of those counts."""
-    undone: set[tuple[str, int]] = set()
+def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -> set[tuple[str, int]]:
+    """By agent and number, the turns that an undo since that Unix time took out whole, and that are still out.
+
+    ``stands``: does the undo with this entry still stand in its file?
+    """
+    undone_at: dict[tuple[str, int], float] = {}
     for activity in sorted(read(store), key=lambda activity: activity.at):
-        if activity.action is Action.RECOVERY:
-            undone.clear()
-        undone.update((activity.writer, number) for number in activity.whole_turns)
+        for number in activity.whole_turns:
+            undone_at[activity.writer, number] = activity.at
+    if not undone_at:
+        return set()
+    # A turn may have been undone, brought back and undone again. Its last undo of each file counts.
+    last_undos = {}
+    for worktree in store.worktrees():
+        for stored in store.undo_entries(worktree.id, since):
+            for turn in stored.entry.undone_turns:
+                last_undos[turn, worktree.id, stored.path] = stored
+    undone = {turn for turn, at in undone_at.items() if at >= since}
+    for (turn, _, _), stored in last_undos.items():
+        if not stands(stored):
+            undone.discard(turn)
     return undone

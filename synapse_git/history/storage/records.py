@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import stat
+from enum import Enum, auto
 from typing import Literal
 
 import msgspec
@@ -25,6 +26,24 @@ Place = tuple[int, int, int]
 
 Move = Literal["", "stash", "pop", "head"]
 """How Git moved lines: it put them aside, brought them back, or changed the file along with HEAD."""
+
+
+class EntryKind(Enum):
+    """What an entry records. It is derived from the entry's fields, and is not stored."""
+
+    # Somebody wrote, deleted or reset the file.
+    EDIT = auto()
+    UNDO = auto()
+    # A lost or undone version was brought back.
+    RECOVERY = auto()
+    # The file's changes went into the stash.
+    STASH = auto()
+    # Lines came back from the stash, or from another place.
+    POP = auto()
+    # Git changed the file along with HEAD, as in a pull.
+    HEAD_MOVE = auto()
+    # The file did not change. The entry only adds the copy of an earlier change.
+    COPY = auto()
 
 
 class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -130,6 +149,22 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     discarded_by_move: bool = False
     unnamed: bool = False
     correction: bool = False
+
+    @property
+    def kind(self) -> EntryKind:
+        if self.undone:
+            return EntryKind.UNDO
+        if self.late:
+            return EntryKind.COPY
+        if self.restored:
+            return EntryKind.RECOVERY
+        if self.moved == "pop":
+            return EntryKind.POP
+        if self.moved == "head":
+            return EntryKind.HEAD_MOVE
+        if self.moved == "stash" or self.stashed:
+            return EntryKind.STASH
+        return EntryKind.EDIT
 
     @property
     def author(self) -> Writer:

@@ -79,6 +79,11 @@ class EntryQueries(Connection):
 
     # ---- of a worktree ----
 
+    def entries_from(self, worktree: int, path: str, first_id: int) -> list[Stored]:
+        """Oldest first, the changes of one path from the entry with that id on."""
+        where = "worktree = ? AND path = ? AND id >= ?"
+        return self._entries_where(where, worktree, repo_paths.to_bytes(path), first_id)[::-1]
+
     def undo_entries(self, worktree: int, since: float) -> list[Stored]:
         """Oldest first, the changes that undos have made from that time on."""
         where = "worktree = ? AND at >= ? AND instr(entry, ?)"

@@ -1,0 +1,53 @@
+"""Find the undos that still stand. An undo stands in a file until the lines that it took out have returned."""
+
+from __future__ import annotations
+
+from synapse_git.changes.turns.file_versions import Change, FileVersions
+from synapse_git.changes.turns.footprints import Footprint
+from synapse_git.history.storage.records import Entry, EntryKind
+from synapse_git.history.storage.store import Store, Stored
+
+
+def standing(store: Store, versions: FileVersions, worktree: int, since: float) -> list[Stored]:
+    """Their entries from that Unix time on, oldest first. Raises: CheckoutError."""
+    first_ids: dict[str, int] = {}
+    for stored in store.undo_entries(worktree, since):
+        first_ids.setdefault(stored.path, stored.id)
+    found = []
+    for path, first_id in first_ids.items():
+        undos: list[Stored] = []
+        for stored in store.entries_from(worktree, path, first_id):
+            if stored.entry.kind is EntryKind.UNDO:
+                undos.append(stored)
+            elif _may_bring_lines_back(stored.entry):
+                undos = _not_reversed(versions, undos, versions.change(stored))
+        found += undos
+    return sorted(found, key=lambda stored: stored.id)
+
+
+def _may_bring_lines_back(entry: Entry) -> bool:
+    if entry.kind is EntryKind.EDIT:
+        # Lines that an agent types again are a new turn's. A reset to HEAD brings back those of a committed turn.
+        return not entry.writer.agents or (entry.clean and not entry.rebased)
+    return entry.kind is EntryKind.RECOVERY
+
+
+def _not_reversed(versions: FileVersions, undos: list[Stored], later: Change) -> list[Stored]:
+    remaining = list(undos)
+    for stored in reversed(undos):
+        undo = versions.change(stored)
+        if versions.is_same(later.after, undo.before):
+            remaining.remove(stored)
+            break  # this version is from after the older undos, so those stand
+        if _brings_back(versions, undo, later):
+            remaining.remove(stored)
+    return remaining
+
+
+def _brings_back(versions: FileVersions, undo: Change, later: Change) -> bool:
+    with_lines, without_lines = versions.load(undo.before), versions.load(undo.after)
+    before, after = versions.load(later.before), versions.load(later.after)
+    if not (with_lines and without_lines and before and after and after.mode):
+        return False
+    undone = Footprint(without_lines, with_lines)
+    return undone.count_in(before) < undone.count_in(after) == undone.size
