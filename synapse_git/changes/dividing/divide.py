@@ -41,7 +41,7 @@ def _in_one_file(work: Work, cut: Cut) -> list[Tie]:
         return ties
     if (ties := [*moved_blocks.ties(cut)]) and not versions.include_result:
         return ties
-    if _breaks_syntax(cut):
+    if breaks_syntax(cut):
         detail = f"the result would not be valid {parsers.language(cut.path)}"
         return [Tie(cut.path, _first_shared_line(cut), "syntax", kept, left_out, detail)]
     if git_agrees is False and not versions.include_result:
@@ -83,7 +83,7 @@ def _is_mixed(cut: Cut, block: range) -> bool:
     return True
 
 
-def _breaks_syntax(cut: Cut) -> bool:
+def breaks_syntax(cut: Cut) -> bool:
     """Has the result a syntax error in lines that have none in the base or in the whole file?"""
     if not parsers.language(cut.path) or not cut.result.errors:
         return False

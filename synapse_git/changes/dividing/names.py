@@ -114,6 +114,8 @@ class _Family:
             if key not in found:
                 found[key] = self._lost_definition(cut, use)
             lost, index = found[key], cut.result.indexes[use.row]
+            if lost and lost.cut is cut and cut.is_earlier:
+                continue  # that version has existed, so it needs nothing from a later one of itself
             # If the checkout has the use without the definition too, the division is not what breaks it.
             if lost and (lost.is_in_whole or cut.lines[index].removed_by):
                 return _tie(cut, index, use.name, lost)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Sequence
+
 from synapse_git.changes.turns.file_versions import Change, FileVersions
 from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.history.storage.records import Entry, EntryKind
@@ -15,14 +17,26 @@ def standing(store: Store, versions: FileVersions, worktree: int, since: float) 
         first_ids.setdefault(stored.path, stored.id)
     found = []
     for path, first_id in first_ids.items():
-        undos: list[Stored] = []
-        for stored in store.entries_from(worktree, path, first_id):
-            if stored.entry.kind is EntryKind.UNDO:
-                undos.append(stored)
-            elif _may_bring_lines_back(stored.entry):
-                undos = _not_reversed(versions, undos, versions.change(stored))
-        found += undos
+        entries = store.entries_from(worktree, path, first_id)
+        reversed_ids = reversals(versions, entries)
+        for stored in entries:
+            if stored.entry.kind is EntryKind.UNDO and stored.id not in reversed_ids:
+                found.append(stored)
     return sorted(found, key=lambda stored: stored.id)
+
+
+def reversals(versions: FileVersions, entries: Iterable[Stored]) -> dict[int, Stored]:
+    """By the id of an undo, the change that brought its lines back. ``entries``: of one file, oldest first."""
+    undos: list[Stored] = []
+    found = {}
+    for stored in entries:
+        if stored.entry.kind is EntryKind.UNDO:
+            undos.append(stored)
+        elif undos and _may_bring_lines_back(stored.entry):
+            for undo in list(_reversed_by(versions, undos, versions.change(stored))):
+                undos.remove(undo)
+                found[undo.id] = stored
+    return found
 
 
 def _may_bring_lines_back(entry: Entry) -> bool:
@@ -32,16 +46,14 @@ def _may_bring_lines_back(entry: Entry) -> bool:
     return entry.kind is EntryKind.RECOVERY
 
 
-def _not_reversed(versions: FileVersions, undos: list[Stored], later: Change) -> list[Stored]:
-    remaining = list(undos)
+def _reversed_by(versions: FileVersions, undos: Sequence[Stored], later: Change) -> Iterator[Stored]:
     for stored in reversed(undos):
         undo = versions.change(stored)
         if versions.is_same(later.after, undo.before):
-            remaining.remove(stored)
-            break  # this version is from after the older undos, so those stand
+            yield stored
+            return  # this version is from after the older undos, so those stand
         if _brings_back(versions, undo, later):
-            remaining.remove(stored)
-    return remaining
+            yield stored
 
 
 def _brings_back(versions: FileVersions, undo: Change, later: Change) -> bool:

@@ -1,1 +1,1 @@
-"""Take a writer's changes, or some of an agent's turns, out of a checkout."""
+"""Undo a writer or some turns in five stages: `choose`, `follow`, `decide`, `check`, `write`. Start at `planning`."""

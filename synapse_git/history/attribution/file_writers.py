@@ -295,6 +295,7 @@ class Inquiry:
         quoted = finding.evidence is Evidence.QUOTE and not any(suspect.step.is_patch for suspect in finding.suspects)
         generates = finding.evidence is Evidence.TEST_OUTPUT
         unnamed = finding.evidence < Evidence.MENTION
+        only_commits = all(suspect.step.purpose is Purpose.COMMITS for suspect in finding.suspects)
         runs_git = any(suspect.step.purpose is Purpose.CHECKS_OUT for suspect in finding.suspects)
         return Cause(
             writer,
@@ -307,6 +308,7 @@ class Inquiry:
             kind=_kind(calls, finding),
             stashes=last.stashes,
             from_git=runs_git and self._may_be_from_git,
+            by_hooks=only_commits and not doubt,
             began=last.began,
         )
 

@@ -22,8 +22,6 @@ _FIRST_WORD = re.compile(rb"[0-9A-Za-z_\x80-\xff]+")
 
 DECLARATIONS = frozenset({b"var", b"let", b"const", b"val"})
 
-# As in Git, a new file is a renamed one if it has this share of that file.
-RENAME_SHARE = 0.5
 
 _SIMILAR = 0.6
 # The share of their letter pairs that a line and an edit of it have in common, at least.
@@ -88,12 +86,6 @@ def unwrapped(text: bytes) -> bytes:
 def is_significant(line: bytes) -> bool:
     """Blank lines and lone brackets are nobody's work."""
     return bool(_WORD.search(line))
-
-
-def kept_share(old: Iterable[bytes], new: Iterable[bytes]) -> float:
-    """The share of the significant lines of ``old`` that ``new`` has."""
-    wanted = set(filter(is_significant, old))
-    return len(wanted.intersection(new)) / len(wanted) if wanted else 0.0
 
 
 def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:

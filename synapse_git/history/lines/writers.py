@@ -146,7 +146,7 @@ class Cause(NamedTuple):
     ``undoes_since``: the start of the undone turns, in Unix seconds. ``reverts_commit``: HEAD has what is undone.
     ``quoted``: the writer's call spells the new lines out. ``unnamed``: it does not name the file.
     ``stashes``: the ids of the stash entries that the call applies. ``began``: its start, in Unix seconds.
-    ``from_git``: the call runs Git, and the new content is one of Git's objects.
+    ``from_git``: the call runs Git, and the new content is one of Git's objects. ``by_hooks``: see `Entry`.
     ``divide``: set where the changed lines can tell more. From the old and the new lines, it gives each writer's share.
     """
 
@@ -162,6 +162,7 @@ class Cause(NamedTuple):
     kind: CallKind = CallKind.UNKNOWN
     stashes: tuple[str, ...] = ()
     from_git: bool = False
+    by_hooks: bool = False
     began: float = 0.0
     overwrites: bool = False
     undoes_since: float = 0.0

@@ -61,6 +61,7 @@ class Entries:
             at_head=one.base_key,
             late=not draft.changed,
             restored=cause.restores,
+            by_hooks=cause.by_hooks,
         )
         known = bool(one.blob) and self._store.had_content(self._worktree, one.path, one.blob)
         if old and draft.changed:

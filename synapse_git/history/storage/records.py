@@ -33,6 +33,8 @@ class EntryKind(Enum):
 
     # Somebody wrote, deleted or reset the file.
     EDIT = auto()
+    # The hooks of an agent's commit rewrote it.
+    HOOK = auto()
     UNDO = auto()
     # A lost or undone version was brought back.
     RECOVERY = auto()
@@ -118,6 +120,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``discarded_by_move``: HEAD moved to other commits, and the writer's part is only that all of ``before`` is gone.
     ``unnamed``: work was lost when an agent's command reset or deleted the file without naming it.
     ``correction``: the person has edited an agent's lines away on purpose. Only `recover` of that file finds them.
+    ``by_hooks``: only a commit ran in the agent's call, so its hooks have made the change.
     """
 
     at: float
@@ -149,6 +152,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     discarded_by_move: bool = False
     unnamed: bool = False
     correction: bool = False
+    by_hooks: bool = False
 
     @property
     def kind(self) -> EntryKind:
@@ -164,6 +168,8 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
             return EntryKind.HEAD_MOVE
         if self.moved == "stash" or self.stashed:
             return EntryKind.STASH
+        if self.by_hooks:
+            return EntryKind.HOOK
         return EntryKind.EDIT
 
     @property

@@ -1,0 +1,1 @@
+"""Stage 4: check the draft. A check can refuse the undo or leave a file, and never changes a result."""

@@ -1,0 +1,113 @@
+"""Find the files that cannot be written safely. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterator, Mapping
+
+from synapse_git.base import repo_paths, sqlite_files
+from synapse_git.changes.plumbing import filters, index
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.undo.choose.trails import Trail
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.model.steps import present_version
+from synapse_git.changes.undo.request import (
+    Left,
+)
+from synapse_git.changes.work import hidden_content
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.lines import conflict_markers, line_matching
+from synapse_git.history.recovery import databases
+
+_EXISTED = "the undo would delete this file, although it existed before. To delete it anyway, add --force"
+_MARKERS = "a conflict was resolved here, and the undo would bring its markers back. To allow that, add --force"
+_UNCONVERTED = "it has a filter, and the hub runs none in a submodule. To discard all changes in it, use git restore"
+_HAS_LOG = "this database has changes in its log. Stop the program that uses it, or open and close it once"
+_HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
+
+
+def unconverted(work: Work, draft: Draft) -> Iterator[Left]:
+    for path in filters.unconverted(work.tree.root, draft.steps):
+        yield Left(path, "filtered", detail=_UNCONVERTED)
+
+
+def with_hidden_content(work: Work, draft: Draft) -> Iterator[Left]:
+    """A file that Git takes for unchanged has no copy in the history, so nobody knows whose its hidden content is."""
+    from_git = {part.path for part in draft.parts if part.is_from_git and part.path in draft.steps}
+    for path in hidden_content.among(work.tree, sorted(from_git)):
+        yield Left(path, "filtered", detail=_HIDES)
+
+
+def open_databases(work: Work, draft: Draft) -> Iterator[Left]:
+    """A SQLite database is corrupt if it goes back to an earlier version while its log stays."""
+    for path in draft.steps:
+        full = work.tree.full(path)
+        staying = [suffix for suffix in databases.standing_logs(full) if path + suffix not in draft.steps]
+        if staying and sqlite_files.is_database(full):
+            yield Left(path, "failed", detail=_HAS_LOG)
+
+
+def older_than_the_changes(trails: Mapping[str, Trail], draft: Draft) -> Iterator[Left]:
+    """A file that existed before the undone changes may go only if somebody else has taken it away since."""
+    refused = {obstacle.path for obstacle in draft.obstacles}
+    for path, step in draft.steps.items():
+        trail = trails.get(path)
+        if trail and trail.must_exist and step.deletes and path not in refused:
+            yield Left(path, "existed_before", detail=_EXISTED)
+
+
+def blocked(work: Work, draft: Draft) -> Iterator[Left]:
+    """A file cannot come back below another file that stays, or in place of a directory with such a file."""
+    deleted = {path for path, step in draft.steps.items() if step.deletes}
+    written = draft.steps.keys() - deleted
+    for path in sorted(written):
+        for other in _files_in_the_way(work, path, written):
+            if other not in deleted:
+                yield Left(path, "failed", detail=f"{repo_paths.show(other)} is in the way. Move it, and try again")
+                break
+
+
+def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterator[str]:
+    for above in filter(None, repo_paths.upwards(path.rpartition("/")[0])):
+        full = work.tree.full(above)
+        if above in written or os.path.islink(full) or os.path.isfile(full):
+            yield above
+    full = work.tree.full(path)
+    if os.path.islink(full) or work.tree.is_beyond_link(path):
+        return
+    for folder, _, names in os.walk(full):
+        for name in sorted(names):
+            yield repo_paths.from_bytes(os.fsencode(os.path.relpath(f"{folder}/{name}", work.tree.root)))
+
+
+def with_returning_markers(work: Work, draft: Draft) -> set[str]:
+    """The paths that would get conflict markers which neither HEAD nor the file has now."""
+    versions = FileVersions(work.store, work.tree)
+    sources = {step.moves_to: path for path, step in draft.steps.items()}
+    paths = set()
+    for path, step in draft.steps.items():
+        conflicts = _count_conflicts((step.target or MISSING).content)
+        if not conflicts:
+            continue
+        now = versions.load(present_version(work, sources.get(path, path))) or MISSING
+        file = work.file(path)
+        in_head = b"".join(work.lines_in_head(file)) if file else b""
+        if conflicts > max(_count_conflicts(now.content), _count_conflicts(in_head)):
+            paths.add(path)
+    return paths
+
+
+def resolved(work: Work, with_markers: Collection[str]) -> Iterator[Left]:
+    """Those whose conflict is over. A file that Git still lists as unmerged stops the undo before it writes."""
+    staged = index.Index(work.tree, f"{work.tree.git_dir}/index").entries(with_markers)
+    for path in sorted(with_markers):
+        if path not in staged or staged[path].mode:
+            yield Left(path, "conflict_markers", detail=_MARKERS)
+
+
+def _count_conflicts(content: bytes | None) -> int:
+    if not content or b"<<<<<<<" not in content:
+        return 0
+    texts = line_matching.split(content)
+    markers = conflict_markers.scaffolding(texts)
+    return sum(text.startswith(b"<<<<<<<") and line_matching.fingerprint(text) in markers for text in texts)

@@ -1,0 +1,140 @@
+"""Run all checks on a draft. The result is the plan of the undo."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.changes.dividing.cuts import Cut
+from synapse_git.changes.dividing.divide import breaks_syntax
+from synapse_git.changes.undo.check import files, others_lines
+from synapse_git.changes.undo.check.ties import Ties
+from synapse_git.changes.undo.choose import doubts, trails
+from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.choose.trails import Trail
+from synapse_git.changes.undo.model import steps as undo_steps
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.request import (
+    Left,
+    LineRange,
+    Offer,
+    Updated,
+)
+from synapse_git.changes.work.checkout_work import Work
+
+
+class Plan(NamedTuple):
+    """If there are ``obstacles``, no step may be taken unless the undo is forced. ``left``: these stay in any case.
+
+    ``cuts``: what was checked for ties. ``guessed``: the paths with changes that are only probably the writer's.
+    ``with_markers``: those that get conflict markers. ``trails``: of the paths whose index entries may go back too.
+    The other fields are as in `Outcome`.
+    """
+
+    choice: Choice
+    steps: Sequence[Step]
+    obstacles: Sequence[Left]
+    left: Sequence[Left]
+    cuts: Sequence[Cut]
+    guessed: set[str]
+    with_markers: set[str]
+    trails: Mapping[str, Trail]
+    ignored: Sequence[Updated]
+    changes: Sequence[Offer]
+    corrections: Sequence[LineRange]
+    forced: Sequence[Left]
+    unparsable: Sequence[str]
+
+    @property
+    def is_empty(self) -> bool:
+        return not (self.steps or self.obstacles or self.left or self.ignored)
+
+
+def check(work: Work, choice: Choice, draft: Draft) -> Plan:
+    """Raises: CheckoutError."""
+    request = choice.request
+    obstacles, left = list(draft.obstacles), list(draft.left)
+    # These files cannot be written even by force.
+    for find in (files.unconverted, files.open_databases, files.blocked):
+        found = list(find(work, draft))
+        obstacles += found
+        draft = draft.without(place.path for place in found)
+    with_markers = files.with_returning_markers(work, draft)
+    if not request.force:
+        obstacles += _losses(work, choice, draft)
+        resolved = list(files.resolved(work, with_markers))
+        draft = draft.without(place.path for place in resolved)
+        if request.committed:
+            obstacles += resolved
+        else:
+            left += resolved
+
+    ties = Ties(work, choice, draft)
+    cuts = [] if request.lists_changes else ties.cuts()
+    conflicts = ties.conflicts(cuts)
+    forced, unparsable = [], []
+    if request.force:
+        obstacles = [obstacle for obstacle in obstacles if obstacle.why != "unverified"]
+        forced, unparsable, cuts = conflicts, _unparsable(draft), []
+    elif not request.lists_changes:
+        obstacles += conflicts
+        obstacles += doubts.in_the_way(obstacles, left)
+
+    guessed: set[str] = set()
+    corrections: list[LineRange] = []
+    for part in draft.parts:
+        if part.is_guessed:
+            guessed.update((part.path, part.paths.result))
+        if part.path in draft.steps:
+            corrections += part.corrections
+    return Plan(
+        choice=choice,
+        steps=[_with_places(step, draft) for step in draft.steps.values()],
+        obstacles=obstacles,
+        left=left,
+        cuts=cuts,
+        guessed=guessed,
+        with_markers=with_markers,
+        trails=_trails_to_unstage(choice, draft),
+        ignored=draft.ignored,
+        changes=draft.chosen if draft.is_narrowed or request.lists_changes else (),
+        corrections=corrections,
+        forced=forced,
+        unparsable=unparsable,
+    )
+
+
+def _losses(work: Work, choice: Choice, draft: Draft) -> list[Left]:
+    """Where the undo would remove more than the chosen changes."""
+    named = choice.named_trails(draft.steps)
+    if choice.turns is None:
+        named = trails.in_persons_files(work, named)  # any other file may be the writer's own from earlier
+    losses = list(files.older_than_the_changes(named, draft))
+    if choice.turns or draft.is_narrowed:
+        refused = {place.path for place in losses}
+        losses += [place for place in others_lines.lost(work, choice.request, draft) if place.path not in refused]
+    return [*losses, *files.with_hidden_content(work, draft)]
+
+
+def _unparsable(draft: Draft) -> list[str]:
+    paths = []
+    for cut in draft.cuts.values():
+        if cut.paths.result in draft.steps and not cut.is_earlier and breaks_syntax(cut):
+            paths.append(cut.paths.result)
+    return sorted(paths)
+
+
+def _trails_to_unstage(choice: Choice, draft: Draft) -> dict[str, Trail]:
+    named = choice.named_trails(draft.steps)
+    if not (draft.is_narrowed or choice.request.committed):
+        return named
+    whole = {path for path, step in draft.steps.items() if not (step.is_part or step.is_committed)}
+    return {path: trail for path, trail in named.items() if path in whole}
+
+
+def _with_places(step: Step, draft: Draft) -> Step:
+    cut = draft.cuts.get(step.path)
+    if cut and step.target and cut.is_divided and cut.paths.result == step.path and cut.content == step.target.content:
+        return step._replace(places=undo_steps.places_of(cut))
+    return step

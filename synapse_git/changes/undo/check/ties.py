@@ -1,0 +1,177 @@
+"""Ask `divide` whether anything that stays depends on what is undone, and say who has built on it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+import msgspec
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.dividing import file_cuts, names
+from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
+from synapse_git.changes.dividing.divide import divide
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.choose.turn_choice import LATER, ChosenTurns
+from synapse_git.changes.undo.follow.later_changes import LaterChanges
+from synapse_git.changes.undo.model import hunks
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.request import Left
+from synapse_git.changes.work import separation
+from synapse_git.changes.work.checkout_work import FileWork, Work, names_of
+from synapse_git.changes.work.separation import Selection
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage.records import EntryKind
+from synapse_git.languages import parsers
+
+_SHOWN_LINES = 6
+
+
+class Ties:
+    """For one draft. Methods may raise `CheckoutError`."""
+
+    def __init__(self, work: Work, choice: Choice, draft: Draft) -> None:
+        self._work = work
+        self._choice = choice
+        self._draft = draft
+        self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+        self._began = choice.turns.start if choice.turns else _first_change(draft)
+        self._later = LaterChanges(work, self._versions, self._began)
+        self._is_committed = any(step.is_committed for step in draft.steps.values())
+        self._involved = {*draft.steps, *draft.cuts}
+
+    def cuts(self) -> list[Cut]:
+        """What has to be checked: the files of the undo, and the other changed ones, which may use their names."""
+        if self._is_rewind():
+            return []
+        cuts = []
+        for path, cut in self._draft.cuts.items():
+            # A version from before the undone changes cannot depend on them, whatever names it uses.
+            span = self._draft.earlier.get(path)
+            is_older = span is not None and span.start <= self._began
+            cuts.append(replace(cut, may_depend=not is_older))
+        if self._is_committed:
+            return cuts + names.related(cuts, list(self._bystanders_by_diff()))
+        return [*cuts, *self._bystanders_by_owners()]
+
+    def conflicts(self, cuts: Sequence[Cut]) -> list[Left]:
+        by_path = {cut.path: cut for cut in cuts}
+        conflicts = []
+        for tie in divide(self._work, cuts):
+            if tie.reason not in DOUBTS or not self._choice.request.ignores_names:
+                conflicts.append(self._conflict(tie, by_path[tie.path]))
+        return conflicts
+
+    def _is_rewind(self) -> bool:
+        """Does the whole checkout go back to a state that it has really had? Then nothing can have been built on."""
+        draft = self._draft
+        if draft.is_narrowed or not self._involved <= draft.earlier.keys():
+            return False
+        if not draft.earlier:
+            return True
+        moment = _first_change(draft)
+        if any(span.start > moment for span in draft.earlier.values()):
+            return False
+        if self._is_committed:
+            return all(change.after.path in draft.steps for change in self._later.files)
+        return all(file.path in draft.steps or self._is_as_at(file, moment) for file in self._work.files())
+
+    def _is_as_at(self, file: FileWork, moment: float) -> bool:
+        """Did the file have its present content then? An undo of later turns may have brought that back."""
+        copy = file.state.copy
+        if copy.at <= moment:
+            return True
+        then = None
+        for stored in self._work.store.entries_of(self._work.worktree, file.path):
+            if stored.entry.at < moment:
+                break
+            then = stored.entry.before
+        return then is not None and (then.mode, then.blob) == (copy.mode, copy.blob)
+
+    def _bystanders_by_owners(self) -> Iterator[Cut]:
+        strip = self._choice.strip
+        for file in file_cuts.relevant(self._work.files(), self._involved):
+            lines = None if file.path in self._involved else file_cuts.lines_of(self._work, file)
+            if lines is None:
+                continue
+            has_spared = self._draft.is_narrowed and strip(file.owners) != file.owners
+            if has_spared:
+                lines = hunks.only_at([], lines, strip)
+            selection = Selection(lines, [not line.removed_by for line in lines])
+            yield Cut(
+                file_cuts.paths_of(file),
+                selection,
+                separation.join(selection.texts),
+                lambda owners: bool(strip(owners)),
+                is_earlier=True,
+                may_depend=has_spared or not self._is_as_at(file, self._began),
+            )
+
+    def _bystanders_by_diff(self) -> Iterator[Cut]:
+        """Committed lines have no owners, so each file is compared with its version from before the turns."""
+        families = {parsers.family(path) for path in self._involved} - {""}
+        if not families:
+            return
+        for old, new, _ in self._later.files:
+            if new.path in self._involved or parsers.family(new.path) not in families:
+                continue
+            content = self._content(new)
+            lines = hunks.by_diff(self._content(old), content, frozenset({LATER}))
+            present = new.path if new.mode else ""
+            paths = Paths(old.path if old.mode else "", present, present)
+            selection = Selection(lines, [not line.removed_by for line in lines])
+            yield Cut(paths, selection, content, lambda _: True, is_earlier=True)
+
+    def _conflict(self, tie: Tie, cut: Cut) -> Left:
+        if tie.reason == "unverified":
+            return Left(tie.path, "unverified", detail=tie.detail)
+        builders = frozenset(map(hunks.real_writer, tie.kept))
+        texts = _texts_at(cut, tie.line)
+        if turns := self._choice.turns:
+            is_replayed = tie.path in self._draft.cuts and LATER not in builders
+            if texts and not is_replayed:
+                builders |= self._writer_of(turns, tie.path, texts[0])
+            conflict = turns.built_on(tie.path, builders, tie.line, tie.detail)
+        else:
+            conflict = Left(tie.path, "built_on", names_of(builders), tie.line, tie.detail)
+        return msgspec.structs.replace(conflict, lines=[text.decode(errors="replace") for text in texts])
+
+    def _writer_of(self, turns: ChosenTurns, path: str, text: bytes) -> Writers:
+        """The other turn or writer that has last added this line. Nobody if that is not on record."""
+        for stored in self._work.store.entries_of(self._work.worktree, path):
+            if stored.entry.at < self._began:
+                break
+            if stored.entry.kind is not EntryKind.EDIT:
+                continue
+            change = self._versions.change(stored)
+            before, after = self._content(change.before).splitlines(), self._content(change.after).splitlines()
+            if after.count(text) > before.count(text):
+                return turns.strip(frozenset({turns.writer_of(stored)}))
+        return NOBODY
+
+    def _content(self, version: Version) -> bytes:
+        blob = self._versions.load(version) or MISSING
+        return (blob.content or b"").replace(b"\r\n", b"\n")
+
+
+def _first_change(draft: Draft) -> float:
+    """A Unix time that is not after the first undone change."""
+    times = [span.end for span in draft.earlier.values()]
+    for path, step in draft.steps.items():
+        if step.state and path not in draft.earlier:
+            times.append(step.state.since)
+    return min(times, default=0.0)
+
+
+def _texts_at(cut: Cut, number: int) -> list[bytes]:
+    """The run of changed lines that the file has from this line on."""
+    if not number:
+        return []
+    texts = []
+    for index in cut.whole.indexes[number - 1 : number - 1 + _SHOWN_LINES]:
+        if not line_owners.is_changed(cut.lines[index]):
+            break
+        texts.append(cut.lines[index].text.rstrip(b"\r\n"))
+    return texts

@@ -1,0 +1,187 @@
+"""List the changes of a draft that can be chosen one by one."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.dividing.cuts import Cut, Paths
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.undo.model import hunks, steps
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.request import Offer
+from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.changes.work.separation import Strip
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writers
+from synapse_git.history.storage.records import Place
+
+_CONTEXT_LINES = 3
+
+
+def of(work: Work, draft: Draft, strip: Strip, writers: Writers) -> Iterator[FileOffers]:
+    """One for each file of ``draft``. ``writers``: some that ``strip`` takes. Raises: CheckoutError."""
+    versions = FileVersions(work.store, work.tree)
+    present = {path: steps.present_version(work, path) for path in sorted(draft.steps)}
+    versions.check_out(present.values())
+    state = _digest(present)
+    old_names = {step.moves_to for step in draft.steps.values()}
+    for path, step in sorted(draft.steps.items()):
+        if path not in old_names or present[path].mode:
+            yield FileOffers(work, versions, draft, step, strip, writers, state)
+
+
+def with_renames_linked(work: Work, draft: Draft) -> Draft:
+    """Join the halves of each rename by a sole writer, which the line owners have as two files."""
+    linked = dict(draft.steps)
+    old_names = {step.moves_to for step in draft.steps.values()}
+    for file in work.files():
+        step = draft.steps.get(file.path)
+        if step and not (step.target or step.moves_to) and file.renamed_from:
+            old = file.renamed_from.file
+            if old.path not in old_names and old.owners == file.owners:
+                old_names.add(old.path)
+                linked.setdefault(old.path, Step(old.path, old.state, None))
+                linked[file.path] = step._replace(moves_to=old.path)
+    return replace(draft, steps=linked)
+
+
+class FileOffers:
+    """The changes that the undo would take out of one file.
+
+    ``hunks``: empty if the file is one piece. ``whole``: all its changes, if they are more than its hunks.
+    ``state``: a digest of all files of the undo. It is a part of each id, so any write outdates them.
+    """
+
+    def __init__(
+        self,
+        work: Work,
+        versions: FileVersions,
+        draft: Draft,
+        step: Step,
+        strip: Strip,
+        writers: Writers,
+        state: str,
+    ) -> None:
+        self.path = step.path
+        self._step = step
+        self._strip = strip
+        self._file = work.file(step.path)
+        self._paths = Paths(self.path, self.path, self.path)
+        self._state = state
+        version = steps.present_version(work, self.path)
+        self._writing = draft.steps.get(step.moves_to, step)
+        self._now = versions.load(version) or Blob(version.mode, None)
+        if self._file and not self._writing.raw:
+            self._now = Blob(self._file.mode, self._file.content)
+        self._target = _target(work, self._writing)
+        if not step.moves_to and any(other.moves_to == self.path for other in draft.steps.values()):
+            self._target = MISSING  # another file takes its place
+        is_ignored = bool(step.state and step.state.ignored)  # its content is never shown
+        is_filtered = bool(self._file and self._file.is_filtered)
+        self._is_text = steps.is_text(self._now) and not (is_ignored or is_filtered)
+        self._texts = line_matching.split(self._now.content or b"")
+        self._lines: Sequence[Line] = ()
+        self.hunks: dict[Offer, Place] = {}
+        if self._is_text and steps.is_text(self._target):
+            self._lines = self._line_owners(draft.cuts.get(self.path), writers)
+            self.hunks = dict(self._hunks())
+        self.whole = self._whole()
+
+    @property
+    def offers(self) -> list[Offer]:
+        return [*filter(None, [self.whole]), *self.hunks]
+
+    @property
+    def has_overwritten_lines(self) -> bool:
+        """Has somebody else removed lines that the writer had added?"""
+        for line in self._lines:
+            if line.added_by and not self._strip(line.added_by) and self._strip(line.removed_by):
+                return True
+        return False
+
+    def texts_of_changes(self) -> Iterator[tuple[Offer, Sequence[bytes], Sequence[bytes]]]:
+        """Each change of text, with the lines that it removed and those that it added."""
+        earlier = line_matching.split(self._target.content or b"")
+        is_new = self._is_text and not self._target.mode
+        is_deleted = steps.is_text(self._target) and not self._now.mode
+        if self.whole and (is_new or is_deleted):
+            yield self.whole, earlier, self._texts
+        shift = 0
+        for offer, (start, end, count) in self.hunks.items():
+            yield offer, earlier[start + shift : start + shift + count], self._texts[start:end]
+            shift += count - (end - start)
+
+    def only(self, chosen: Sequence[Offer]) -> tuple[Step, Cut]:
+        """The step that undoes these hunks. The file keeps its name and mode."""
+        lines = hunks.only_at([self.hunks[offer] for offer in chosen], self._lines, self._strip)
+        cut, rest = hunks.without(self._paths, lines, self._strip)
+        file, owned = self._file, None
+        if file and not (file.origin or self._writing.raw) and self._lines == file.owned.lines:
+            owned = file.owned._replace(lines=rest)
+        target = Blob(self._now.mode, cut.content)
+        step = self._step._replace(target=target, raw=self._writing.raw, lines=lines, owned=owned)
+        return step._replace(moves_to="", is_part=True), cut
+
+    def _line_owners(self, cut: Cut | None, writers: Writers) -> Sequence[Line]:
+        """The known owners, if they explain the whole undo. They may not where it rewinds the file."""
+        for lines in (self._writing.lines, cut.lines if cut else None):
+            if lines and line_owners.current(lines) == self._texts:
+                undone, _ = hunks.without(self._paths, lines, self._strip)
+                if undone.content == self._target.content:
+                    return lines
+        return hunks.by_diff(self._target.content or b"", self._now.content or b"", writers)
+
+    def _hunks(self) -> Iterator[tuple[Offer, Place]]:
+        cut, _ = hunks.without(self._paths, self._lines, self._strip)
+        texts, earlier = self._texts, line_matching.split(cut.content)
+        shift = 0
+        for place in steps.places_of(cut):
+            start, end, count = place
+            diff = _marked(" ", texts[max(start - _CONTEXT_LINES, 0) : start])
+            diff += _marked("-", earlier[start + shift : start + shift + count])
+            diff += _marked("+", texts[start:end])
+            diff += _marked(" ", texts[end : end + _CONTEXT_LINES])
+            shift += count - (end - start)
+            yield self._offer("", *hunks.touched_lines(place, len(texts)), diff), place
+
+    def _whole(self) -> Offer | None:
+        if self._step.moves_to:
+            return self._offer(f"renamed from {repo_paths.show(self._step.moves_to)}")
+        if not self._now.mode:
+            return self._offer("deleted")
+        if not self._target.mode and self._is_text:
+            return self._offer("new", 1, max(len(self._texts), 1), _marked("+", self._texts))
+        if not self._target.mode:
+            return self._offer("new")
+        if self._target.mode != self._now.mode:
+            return self._offer("mode changed")
+        if not self.hunks and self._target != self._now:
+            return self._offer("changed in one piece")
+        return None
+
+    def _offer(self, whole: str, first: int = 0, last: int = 0, diff: tuple[str, ...] = ()) -> Offer:
+        identity = _digest((self._state, self.path, whole, first, last, diff))
+        return Offer(identity, self.path, whole, first, last, diff)
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(ascii(value).encode()).hexdigest()[:16]
+
+
+def _target(work: Work, step: Step) -> Blob:
+    if step.target:
+        return step.target
+    file = work.file(step.path)
+    if not (file and file.base):
+        return MISSING
+    return Blob(file.base.mode, work.tree.objects.read(file.base.id, HISTORY_MAX_FILE_BYTES))
+
+
+def _marked(sign: str, texts: Sequence[bytes]) -> tuple[str, ...]:
+    return tuple(sign + line_matching.without_end(text).decode(errors="replace") for text in texts)

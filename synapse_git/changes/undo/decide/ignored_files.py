@@ -1,0 +1,79 @@
+"""The ignored files that an agent's turns destroyed or overwrote. Their undo restores them, or names them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+from dataclasses import replace
+
+from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.model.steps import Span, Step, load
+from synapse_git.changes.undo.request import Left, Updated
+from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.history.recovery import databases
+from synapse_git.history.storage import versions
+from synapse_git.history.storage.records import Entry, EntryKind
+from synapse_git.history.storage.store import Stored
+
+
+def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
+    """By path, the entries since the turns first took something out of a file that they had not created."""
+    firsts: dict[str, int] = {}
+    created: dict[str, int] = {}
+    for stored in chosen.entries:
+        entry, path = stored.entry, stored.path
+        is_own = entry.writer.may_be(chosen.agent) and entry.writer.how != "git" and entry.kind is not EntryKind.UNDO
+        if stored.worktree != work.worktree or not (is_own and entry.ignored and matches(path, pathspecs)):
+            continue
+        previous = work.store.entry_before(stored) if path in created else None
+        if not (entry.before and entry.before.mode) or (previous and previous.id == created[path]):
+            created[path] = stored.id
+        elif not entry.is_disposable:
+            firsts.setdefault(path, stored.id)
+    return {path: work.store.entries_from(work.worktree, path, firsts[path]) for path in sorted(firsts)}
+
+
+def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft: Draft) -> Draft:
+    """``draft`` with these files. One goes back to how it was before the turns, unless it was written since.
+
+    Raises: CheckoutError.
+    """
+    updated, steps, spans, left = [], dict(draft.steps), dict(draft.earlier), list(draft.left)
+    for path, history in _overwritten(work, chosen, pathspecs).items():
+        entries = [stored.entry for stored in history]
+        earlier, state = entries[0].before, work.store.file(work.worktree, path)
+        if earlier is None or path in draft.steps:  # a file may have been ignored for a part of the turn
+            continue
+        if state and state.copy.blob and (state.copy.mode, state.copy.blob) == (earlier.mode, earlier.blob):
+            continue
+        is_alone = all(chosen.includes(stored) or _is_back(stored, history) for stored in history)
+        is_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
+        # Only `recover` writes a database together with its log.
+        lost = versions.before(work.store, work.tree.root, history[0])
+        logged_at = databases.logged_at(work.store, lost, max(chosen.start, earlier.at))
+        has_log = logged_at or databases.standing_logs(lost.full)
+        if has_log or not (is_alone and is_known and any(map(_destroys, entries))):
+            is_kept = work.store.blobs.is_intact(earlier.blob)
+            updated.append(Updated(path, max(earlier.at, logged_at) if is_kept else 0.0))
+        elif target := load(work, earlier):
+            steps[path] = Step(path, state, target, raw=True)
+            spans[path] = Span(0.0, entries[0].at)
+        else:
+            detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
+            left.append(Left(path, "failed", detail=detail))
+    return replace(draft, steps=steps, earlier=spans, left=left, ignored=updated)
+
+
+def _is_back(stored: Stored, history: list[Stored]) -> bool:
+    """Is it an undo, or a change that a later undo has taken back?"""
+    undos = (later.entry for later in history if later.id > stored.id and later.entry.kind is EntryKind.UNDO)
+    earlier = {earlier.entry.before.blob for earlier in history if earlier.id <= stored.id and earlier.entry.before}
+    return stored.entry.kind is EntryKind.UNDO or any(undo.after.blob in earlier for undo in undos)
+
+
+def _destroys(entry: Entry) -> bool:
+    """A database that changes during a command may hold a running server's data too, so that is not enough."""
+    if entry.writer.how == "background" and entry.after.mode:
+        return False  # the person may have saved it, such as `.env` beside a dev server
+    return entry.kind is not EntryKind.UNDO and (entry.removal or bool(entry.victims) or not entry.writer.is_guess)

@@ -1,0 +1,50 @@
+"""The change that removed a block and the one that added it are one move. Undoing only one would lose or double it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec.structs import replace
+
+from synapse_git.changes.undo.decide.file_offers import FileOffers
+from synapse_git.changes.undo.request import Offer
+from synapse_git.history.lines import equal_blocks
+
+
+class MoveHalves:
+    """The moves among the changes of ``files``. Moves that share a change count as one."""
+
+    def __init__(self, files: Sequence[FileOffers]) -> None:
+        self._files = files
+        self._moves: dict[Offer, frozenset[Offer]] = {}
+        offers, removed, added = [], [], []
+        for file in files:
+            for offer, before, after in file.texts_of_changes():
+                for old_rows, new_rows in equal_blocks.changed_rows(before, after):
+                    offers.append(offer)
+                    removed.append(before[old_rows.start : old_rows.stop])
+                    added.append(after[new_rows.start : new_rows.stop])
+        pairs = equal_blocks.pair_lines(removed, added)
+        for cut, paste in {(source.run, target.run) for source, target in pairs.items()}:
+            move = self._move_of(offers[cut]) | self._move_of(offers[paste])
+            self._moves.update(dict.fromkeys(move, move))
+
+    def complete(self, chosen: Iterable[Offer]) -> set[Offer]:
+        """``chosen``, and the other halves of the moves among them."""
+        result = set(chosen)
+        for file in self._files:
+            for offer in file.offers:
+                # A file that is undone as a whole takes its hunks along.
+                if offer in self._moves and (offer in result or file.whole in result):
+                    result |= self._moves[offer]
+        return result
+
+    def labelled(self, offer: Offer) -> Offer:
+        """``offer`` with its `Offer.move`."""
+        move = self._move_of(offer)
+        if len(move) == 1:
+            return offer
+        return replace(offer, move=min(half.id for half in move))
+
+    def _move_of(self, offer: Offer) -> frozenset[Offer]:
+        return self._moves.get(offer, frozenset({offer}))

@@ -1,0 +1,118 @@
+"""Narrow a draft to the changes that were chosen, by line or one by one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from synapse_git.base import texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes.undo.decide.file_offers import FileOffers
+from synapse_git.changes.undo.decide.move_halves import MoveHalves
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.request import Left, LineRange, Offer, Request
+from synapse_git.changes.work.checkout_work import matches
+
+_LINKED = "it exchanges names with another file. Choose both files"
+_SHOWN_PLACES = 10
+
+
+def other_ends(files: Sequence[FileOffers], request: Request) -> set[str]:
+    """The paths that ``request`` does not name, but that have the other half of a move which it does name."""
+    named = [file for file in files if matches(file.path, request.pathspecs)]
+    halves = MoveHalves(files).complete(_in_ranges(named, request.lines))
+    return {offer.path for offer in halves} - {file.path for file in named}
+
+
+def narrowed(files: Sequence[FileOffers], request: Request, draft: Draft, unnamed: Collection[str]) -> Draft:
+    """A draft with only the chosen changes. ``unnamed``: the `other_ends`.
+
+    Raises: UsageError, for an outdated choice.
+    """
+    moves = MoveHalves(files)
+    if request.changes:
+        wanted = moves.complete(_by_id(files, set(request.changes)))
+    else:
+        named = [file for file in files if file.path not in unnamed]
+        wanted = moves.complete(_in_ranges(named, request.lines))
+    chosen = {}
+    for file in files:
+        chosen[file.path] = [offer for offer in file.offers if offer in wanted]
+    draft = replace(draft, left=[place for place in draft.left if place.path not in unnamed])
+    if request.changes:
+        draft = replace(
+            draft,
+            is_narrowed=bool(draft.obstacles or draft.left),
+            obstacles=[place for place in draft.obstacles if chosen.get(place.path)],
+            cuts={path: cut for path, cut in draft.cuts.items() if path in draft.steps},
+            left=(),  # they were listed with the offers
+        )
+    else:
+        draft = _with_missed_ranges(files, request.lines, draft)
+    partial = {file.path for file in files if not _is_all(file, chosen[file.path], request, unnamed)}
+    draft = draft.without(partial)
+    steps, cuts, obstacles = dict(draft.steps), dict(draft.cuts), list(draft.obstacles)
+    labelled: list[Offer] = []
+    for file in files:
+        offers = chosen[file.path]
+        labelled += map(moves.labelled, offers)
+        if offers and file.path in partial:
+            steps[file.path], cuts[file.path] = file.only(offers)
+        elif offers and file.path not in steps:
+            obstacles.append(Left(file.path, "name_taken", detail=_LINKED))
+    is_narrowed = draft.is_narrowed or bool(partial or request.lines)
+    return replace(draft, steps=steps, cuts=cuts, obstacles=obstacles, chosen=labelled, is_narrowed=is_narrowed)
+
+
+def _is_all(file: FileOffers, chosen: Sequence[Offer], request: Request, unnamed: Collection[str]) -> bool:
+    """Does the file's whole undo stand? It can be tied at a place that has no hunk, and so was not chosen."""
+    is_by_hunk = request.changes or file.path in unnamed or any(lines.path == file.path for lines in request.lines)
+    if is_by_hunk and file.has_overwritten_lines:
+        return file.whole in chosen
+    return file.whole in chosen or chosen == file.offers
+
+
+def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> list[Offer]:
+    chosen = []
+    for file in files:
+        chosen += [offer for offer in file.offers if offer.id in ids]
+    if len(chosen) < len(ids):
+        raise UsageError("a file has changed since the questions began. Nothing was undone. Run the command again")
+    return chosen
+
+
+def _in_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]) -> list[Offer]:
+    """The changes that ``ranges`` choose. A file without a range was named as a whole."""
+    chosen = []
+    for file in files:
+        own = [lines for lines in ranges if lines.path == file.path]
+        for offer in file.offers:
+            if not own or any(lines.chooses(offer) for lines in own):
+                chosen.append(offer)
+    return chosen
+
+
+def _with_missed_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange], draft: Draft) -> Draft:
+    """Add an obstacle for each range that chooses nothing, since it may be mistyped."""
+    obstacles = list(draft.obstacles)
+    offers_by_path = {file.path: file.offers for file in files}
+    for lines in ranges:
+        offers = offers_by_path.get(lines.path, [])
+        is_refused = any(place.path == lines.path for place in obstacles)
+        if is_refused or any(map(lines.chooses, offers)):
+            continue
+        reasons = [place for place in draft.left if place.path == lines.path]
+        if offers or not reasons:
+            reasons.append(Left(lines.path, "no_change", line=lines.first, detail=_explain_miss(offers)))
+        obstacles += reasons
+    # What stays elsewhere in these files was not asked for.
+    paths = {lines.path for lines in ranges}
+    return replace(draft, obstacles=obstacles, left=[place for place in draft.left if place.path not in paths])
+
+
+def _explain_miss(offers: Sequence[Offer]) -> str:
+    if not offers:
+        return "none of those changes is in this file"
+    if places := [offer.lines for offer in offers if not offer.whole]:
+        return f"no change to undo is there. The changed lines are {texts.few(places, _SHOWN_PLACES)}"
+    return f"the file can only be undone as a whole ({offers[0].whole}). Name it without lines"

@@ -1,0 +1,87 @@
+"""Turn the decisions into one step for each path. One file may get the name that another gives up."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.undo.decide.decision import Decision
+from synapse_git.changes.undo.model.drafts import Draft
+from synapse_git.changes.undo.model.steps import Span, Step, present_version
+from synapse_git.changes.undo.request import Left
+from synapse_git.changes.work.checkout_work import Work
+
+
+class _Route(NamedTuple):
+    """A file goes from ``source`` to ``destination``. A path is '' where the file does not exist."""
+
+    source: str
+    destination: str
+    step: Step
+    span: Span | None
+
+
+def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> Draft:
+    """A file whose earlier name is taken is an obstacle. Raises: CheckoutError."""
+    obstacles: list[Left] = []
+    left: list[Left] = []
+    routes, cuts, steps = [], {}, {}
+    for part, step, cut, span, conflicts in decisions:
+        obstacles += conflicts
+        left += part.left
+        for relabel in part.relabels:
+            steps[relabel.path] = relabel
+        if cut:
+            cuts[part.path] = cut
+        if step:
+            routes.append(_Route(part.paths.whole, "" if step.deletes else step.path, step, span))
+    present = {}
+    for route in routes:
+        for path in filter(None, (route.source, route.destination)):
+            present[path] = present_version(work, path)
+    # A blocked file keeps its present name, which may block another one.
+    while blocked := _blocked(routes, present):
+        obstacles += map(_obstacle, blocked)
+        routes = [route for route in routes if route not in blocked]
+    leaving = {route.source: route for route in routes if route.source}
+    arriving = {route.destination: route for route in routes if route.destination}
+    earlier = {}
+    for path, route in sorted((leaving | arriving).items()):
+        step = _step_at(work, path, route, leaving.get(path))
+        if not step.raw or step.target != versions.load(present[path]):
+            steps[path] = step
+        if route.span:
+            earlier[path] = route.span
+    return Draft([decision.part for decision in decisions], steps, cuts, earlier, obstacles, left)
+
+
+def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> Step:
+    """``route``: of the file that gets ``path``, or else of the one that has it now. ``leaving``: of the latter."""
+    step = route.step
+    if step.path != path:
+        step = Step(path, work.store.file(work.worktree, path), MISSING, raw=True, is_committed=step.is_committed)
+    is_other_file = route.source not in ("", path) or (leaving is not None and leaving is not route)
+    if step.raw and is_other_file:
+        step = step._replace(lines=None)  # they say nothing about what is staged at this path
+    if leaving and leaving.destination not in ("", path):
+        step = step._replace(moves_to=leaving.destination)
+    return step
+
+
+def _blocked(routes: Sequence[_Route], present: Mapping[str, Version]) -> list[_Route]:
+    """The files that would move to a path which another file keeps or gets."""
+    occupants = Counter(path for path, version in present.items() if version.mode)
+    occupants.subtract(route.source for route in routes if route.source)
+    occupants.update(route.destination for route in routes if route.destination)
+    return [route for route in routes if route.destination != route.source and occupants[route.destination] > 1]
+
+
+def _obstacle(route: _Route) -> Left:
+    if route.source:
+        detail = f"{repo_paths.show(route.source)} cannot get this name back, because another file has it now"
+    else:
+        detail = "the deleted file cannot come back, because another file has its name now"
+    return Left(route.destination, "name_taken", detail=detail)

@@ -1,0 +1,78 @@
+"""Locate the chosen changes with Git's three-way merge, where a replay has to go through commits.
+
+A replay knows a pulled commit only as one diff, and can only guess among equal lines. The result of a clean merge is
+what `git revert` gives.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import groupby
+
+from synapse_git.changes.plumbing import file_merge
+from synapse_git.changes.turns.file_versions import MISSING, Write
+from synapse_git.changes.turns.footprints import Footprint
+from synapse_git.changes.undo.choose.turn_choice import LATER
+from synapse_git.changes.undo.model import hunks
+from synapse_git.changes.work.checkout_work import Blob
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writers
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+
+
+def reverted(tree: WorkingTree, first: Blob, writes: Sequence[Write], turns: Writers, *, is_text: bool) -> Blob | None:
+    """The last version without the writes of ``turns``. None if the merge cannot tell. Raises: CheckoutError."""
+    if not all(write.result for write in writes):
+        return None
+    patches = []
+    version = first
+    for is_chosen, group in groupby(writes, lambda write: write.writer in turns):
+        run = list(group)
+        last = run[-1].result or MISSING
+        if is_chosen:
+            patches.append((version, last))
+        elif patches and _is_written_again(Footprint(*patches[-1]), run):
+            return None  # a merge would take the later writer's equal lines
+        version = last
+    for before, after in reversed(patches):
+        merged = _revert(tree, before, after, version, is_text=is_text)
+        if merged is None:
+            return None
+        version = merged
+    return version
+
+
+def lines_of(first: Blob, merged: Blob, now: Blob, turns: Writers) -> list[Line]:
+    """Line owners in which ``turns`` have made ``now`` out of ``merged``."""
+    earlier_texts = set(line_matching.split(first.content or b""))
+    lines = []
+    for line in hunks.by_diff(merged.content or b"", now.content or b"", turns):
+        if line_owners.is_changed(line) or line.text in earlier_texts:
+            lines.append(line)
+        else:
+            lines.append(Line(line.text, frozenset({LATER})))
+    return lines
+
+
+def _is_written_again(footprint: Footprint, later: Sequence[Write]) -> bool:
+    counts = [footprint.count_in(write.result or MISSING) for write in later if write.writer.how != "git"]
+    return bool(counts) and min(counts) < counts[-1]
+
+
+def _revert(tree: WorkingTree, before: Blob, after: Blob, now: Blob, *, is_text: bool) -> Blob | None:
+    if now in (before, after):
+        return before
+    if not (before.mode and after.mode and now.mode):
+        return None
+    content = None
+    if now.content == after.content:
+        content = before.content
+    elif before.content == after.content:
+        content = now.content
+    elif is_text:
+        base, ours, theirs = (blob.content or b"" for blob in (after, now, before))
+        content = file_merge.merge(tree, base=base, ours=ours, theirs=theirs)
+    if content is None:
+        return None
+    return Blob(before.mode if now.mode == after.mode else now.mode, content)

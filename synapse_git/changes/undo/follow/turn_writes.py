@@ -1,0 +1,112 @@
+"""Give each change of a file the writer that it has in a replay, and drop the changes that cancel out."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import zip_longest
+from typing import NamedTuple
+
+from synapse_git.changes.turns import file_versions, standing_undos
+from synapse_git.changes.turns.file_versions import Change, FileVersions, Version, Write
+from synapse_git.changes.turns.footprints import Footprint
+from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, ChosenTurns
+from synapse_git.changes.undo.follow import amendments
+from synapse_git.changes.undo.follow.amendments import Amended
+from synapse_git.changes.work.checkout_work import Blob
+from synapse_git.history.lines import line_matching
+from synapse_git.history.storage.records import EntryKind
+
+
+class TurnWrites(NamedTuple):
+    """For one file. ``in_head``: what HEAD has of it now. ``is_committed``: the replay goes through commits."""
+
+    versions: FileVersions
+    turns: ChosenTurns
+    in_head: Version
+    is_committed: bool
+
+    def of(self, first: Blob, changes: Sequence[Change], *, with_corrections: bool) -> Amended:
+        """``changes``: without gaps, from the version ``first`` to the present one. Raises: CheckoutError."""
+        redone = self._undos_and_redos(changes)
+        writes, by_hooks = [], []
+        for change, following in zip_longest(changes, changes[1:]):
+            if change.stored and change.stored.id in redone:
+                # Like a stash and its pop, the pair leaves each line its writer.
+                writes.append(Write(PUT_ASIDE, self.versions.load(change.after)))
+                continue
+            writes.append(self._write(change))
+            if self._is_by_hooks(change, following):
+                by_hooks.append(writes[-1])
+        writes = file_versions.without_detours(first, writes)
+        if self.is_committed:
+            # A later version that was not kept is no obstacle, since the next one has its changes too.
+            writes = [write for write in writes if write.result or write.writer in self.turns.writers]
+            writes = self._without_absences(first, writes)
+        return amendments.take_along(first, writes, self.turns.writers, by_hooks, with_corrections=with_corrections)
+
+    def _write(self, change: Change) -> Write:
+        stored, result = change.stored, self.versions.load(change.after)
+        is_from_commits = stored is None or stored.entry.kind is EntryKind.HEAD_MOVE
+        if self.is_committed and is_from_commits:
+            return Write(LATER, result)
+        places = stored.entry.places if stored else ()
+        writer, undoes = self.turns.writer_of(stored), self.turns.undone_by(stored)
+        if self.is_committed and undoes and undoes <= self.turns.writers:
+            # It may have taken only the uncommitted changes. The lines that it brought back are the turns' too.
+            writer = min(undoes)
+        return Write(writer, result, places, undoes, change.moved)
+
+    def _undos_and_redos(self, changes: Sequence[Change]) -> set[int]:
+        """The ids of the undos that a recovery has reversed, and of those recoveries."""
+        entries = [change.stored for change in changes if change.stored]
+        ids: set[int] = set()
+        for undo_id, reversal in standing_undos.reversals(self.versions, entries).items():
+            if reversal.entry.kind is EntryKind.RECOVERY:
+                ids.update((undo_id, reversal.id))
+        return ids
+
+    def _is_by_hooks(self, change: Change, following: Change | None) -> bool:
+        if self.turns.includes(change.stored):
+            return False
+        if change.stored:
+            entry = change.stored.entry
+            if entry.kind is not EntryKind.EDIT:
+                return entry.kind is EntryKind.HOOK
+            if entry.writer.agents and not entry.writer.is_guess:
+                return False
+        # In the person's commit, a hook's write looks like a save. So it counts only if it changes nothing but layout.
+        committed = self.in_head
+        if following and following.stored:
+            committed = self.versions.at_head(following.stored)
+        if not (self.is_committed and self.versions.is_same(change.after, committed)):
+            return False
+        return self._code(change.before) == self._code(change.after)
+
+    def _code(self, version: Version) -> tuple[bytes, tuple[bytes, ...]]:
+        content = (self.versions.load(version) or file_versions.MISSING).content or b""
+        return line_matching.unwrapped(content), line_matching.strings(content)
+
+    def _without_absences(self, first: Blob, writes: Sequence[Write]) -> list[Write]:
+        """Skip the time that the checkout spent on commits without the turns, as on main before their merge.
+
+        Otherwise their lines would count as deleted, and as written anew by the merge.
+        """
+        if sum(write.writer == LATER for write in writes) < 2:
+            return list(writes)
+        result: list[Write] = []
+        footprint, previous = Footprint(first, first), first
+        left_at = None
+        for write in writes:
+            version = write.result or previous
+            if write.writer in self.turns.writers:
+                footprint, left_at = Footprint(first, version), None
+            elif write.writer == LATER:
+                gain = footprint.count_in(version) - footprint.count_in(previous)
+                if gain < 0 and left_at is None:
+                    left_at = len(result)
+                elif gain > 0 and left_at is not None:
+                    del result[left_at:]
+                    left_at = None
+            result.append(write)
+            previous = version
+        return result

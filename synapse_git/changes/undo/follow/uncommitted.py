@@ -1,0 +1,148 @@
+"""Tell which of the turns' changes of a file HEAD does not have. Without ``--committed``, only those are undone."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from itertools import dropwhile, groupby
+
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns import file_versions
+from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
+from synapse_git.changes.undo.choose.turn_choice import UNDO, ChosenTurns
+from synapse_git.changes.undo.follow.lineages import Lineage
+from synapse_git.changes.undo.request import Left
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.storage.records import Entry, EntryKind
+from synapse_git.repo import refs
+
+
+class Uncommitted:
+    """``head``, ``head_then``: HEAD's version of the file now, and before the turns. May raise `CheckoutError`.
+
+    ``head_has_moved``: HEAD has had several versions of it since, so some of the turns may be committed.
+    """
+
+    def __init__(self, work: Work, versions: FileVersions, turns: ChosenTurns, lineage: Lineage) -> None:
+        self._work = work
+        self._versions = versions
+        self._turns = turns
+        self._lineage = lineage
+        self._path = lineage.paths[-1]
+        self._own = [change for change in lineage.changes if turns.includes(change.stored)]
+        path = lineage.path_in_head
+        self.head = Version.of_git(path, index.file_at(work.tree, refs.head(work.tree.git_dir), path))
+        self.head_then, self.head_has_moved = self.head, False
+        if lineage.renames and path == lineage.paths[0]:
+            return  # an uncommitted rename is followed only while HEAD is as it was
+        entries = lineage.entries
+        previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
+        self.head_then = versions.at_head(previous or entries[0])
+        self.head_has_moved = {self.head_then, *map(versions.at_head, entries)} != {self.head}
+
+    def changes(self) -> list[Change]:
+        """From the first chosen one that can be uncommitted. What came before the file was last clean cannot."""
+        if self._work.store.file(self._work.worktree, self._path) is None:
+            return []
+        changes = self._lineage.changes
+        count = file_versions.since_clean(map(_as_entry, reversed(changes)))
+        since_clean = changes[len(changes) - count :]
+        return list(dropwhile(lambda change: not self._turns.includes(change.stored), since_clean))
+
+    def lines(self, replayed: Sequence[Line]) -> list[Line] | None:
+        """``replayed`` without the marks of the changes that HEAD has by now. None if that is unknown."""
+        return self._by_full_replay(replayed) or self._by_recorded_owners(replayed)
+
+    def is_all(self, replayed: Sequence[Line], uncommitted: Sequence[Line]) -> bool:
+        """Is nothing of the turns committed? ``uncommitted``: what `lines` has made of ``replayed``."""
+        return self._own[0] in self.changes() and self._own_lines(uncommitted) == self._own_lines(replayed)
+
+    def left(self, *, is_all: bool) -> list[Left]:
+        """Says so if a commit keeps some of the changes. ``is_all``: the lines have shown that none does."""
+        if self._lineage.changes[-1].moved == "stash" and self.head_then.mode and not self.head.mode:
+            # Commits have renamed the file, and a pop has put the lines there.
+            return [Left(self._path, "written_again")]
+        for rename in self._lineage.renames:
+            if rename.is_committed and self._turns.includes(rename.stored):
+                return [Left(self._path, "committed")]
+        if is_all or not self.head_has_moved:
+            return []
+        first, since = self._own[0], self.head_then
+        if first.stored and first.stored.entry.was_by_git:
+            since = first.before  # a resolution may only remove lines of the conflict, which HEAD never had
+        if self.shows_in(self.head, since=since):
+            return [Left(self._path, "committed")]
+        return []
+
+    def shows_in(self, version: Version, *, since: Version) -> bool:
+        """Has ``version`` gained or lost, against ``since``, any line that the turns added or removed?"""
+        own, is_same = self._own, self._versions.is_same
+        if is_same(version, since) or is_same(own[0].before, own[-1].after):
+            return False
+        net = Counter[bytes]()
+        for change in own:
+            net.update(self._texts(change.after))
+            net.subtract(self._texts(change.before))
+        was_stashed = any(change.stored and change.stored.entry.kind is EntryKind.STASH for change in own)
+        if was_stashed and not any(net.values()):
+            return False
+        old, new = self._texts(since), self._texts(version)
+        has_additions = bool((new - old) & +net)
+        has_removals = bool((old - new) & -net)
+        return has_additions or has_removals or is_same(version, own[-1].after)
+
+    def _by_full_replay(self, lines: Sequence[Line]) -> list[Line] | None:
+        """Among equal lines, only a replay with the earlier turns tells which ones a commit of some turns has had."""
+        if self._lineage.renames or UNDO in line_owners.owners(lines):
+            return None
+        exact = self._turns.by_turn.replay(self._path)
+        if exact is None or line_owners.current(exact) != line_owners.current(lines):
+            return None
+        return exact if self._own_lines(exact) <= self._own_lines(lines) else None
+
+    def _by_recorded_owners(self, lines: Sequence[Line]) -> list[Line] | None:
+        file = self._work.file(self._path)
+        recorded = file.owned.lines if file else None
+        if recorded is None or len(line_owners.current(recorded)) != len(line_owners.current(lines)):
+            return None
+        present = (line for line in recorded if not line.removed_by)
+        removed = {line.text.rstrip() for line in recorded if line.removed_by}
+        result = []
+        for _, group in groupby(lines, line_owners.is_changed):
+            block = []
+            additions = committed_additions = 0
+            for line in group:
+                is_in_head = not line.removed_by and not next(present).added_by
+                block.append(Line(line.text) if is_in_head else line)
+                if line.added_by and not line.removed_by:
+                    additions += 1
+                    committed_additions += is_in_head
+            # A removal is uncommitted if it is on record, or if all that replaced the line is uncommitted.
+            is_uncommitted = additions and not committed_additions
+            for line in block:
+                if not line.removed_by or is_uncommitted or line.text.rstrip() in removed:
+                    result.append(line)
+        return result
+
+    def _own_lines(self, lines: Sequence[Line]) -> Counter[tuple[bytes, bool]]:
+        """The text of each line that the turns have added or removed, and whether they have added it."""
+        own = Counter[tuple[bytes, bool]]()
+        for line in lines:
+            is_added = bool(line.added_by & self._turns.writers)
+            is_removed = bool(line.removed_by & self._turns.writers)
+            if is_added != is_removed:
+                own[line.text, is_added] += 1
+        return own
+
+    def _texts(self, version: Version) -> Counter[bytes]:
+        content = (self._versions.load(version) or MISSING).content or b""
+        return Counter(filter(line_matching.is_significant, content.splitlines()))
+
+
+def _as_entry(change: Change) -> Entry:
+    """A rename continues the file, although its entry is that of a new one."""
+    if change.stored is None or change.before.path != change.after.path:
+        return Entry(at=0.0, late=True)
+    return change.stored.entry

@@ -1,0 +1,164 @@
+"""Find a writer's part in each file. The recorded line owners have it, so nothing is replayed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+import msgspec
+
+from synapse_git.changes.dividing import file_cuts
+from synapse_git.changes.dividing.cuts import Paths
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.follow import last_writes
+from synapse_git.changes.undo.follow.writer_versions import WriterVersions
+from synapse_git.changes.undo.model import hunks
+from synapse_git.changes.undo.model.parts import Earlier, FilePart
+from synapse_git.changes.undo.model.steps import ONE_PIECE, Step, present_version
+from synapse_git.changes.undo.request import Left
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, matches, names_of
+from synapse_git.changes.work.separation import Strip
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import NOBODY
+from synapse_git.history.storage.file_owners import Owned
+from synapse_git.history.storage.records import EntryKind
+from synapse_git.repo.git_objects import GITLINK
+
+
+def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
+    """Raises: CheckoutError."""
+    request = choice.request
+    files = {file.path: file for file in work.files()}
+    own = {}
+    for path, file in files.items():
+        if matches(path, request.pathspecs) and any(map(request.selects, file.owned.writers)):
+            own[path] = file
+    new_names = {file.origin.file.path: path for path, file in own.items() if file.origin}
+    earlier = WriterVersions(work, versions, choice, files).find(own, new_names)
+    for old_name, new_name in list(new_names.items()):
+        if old_name in earlier and earlier[new_name].target not in (None, MISSING):
+            del new_names[old_name]  # the rename overwrote another file, so each path gets its own version back
+    parts = []
+    for path in sorted({*own, *earlier} - new_names.keys()):
+        if path not in files:
+            # It is as in HEAD, because the writer has moved or discarded the person's work.
+            source = path if present_version(work, path).mode else ""
+            parts.append(FilePart(path, Paths(source, path, source), earlier=earlier[path]))
+            continue
+        file = files[path]
+        part = _begin_part(choice, file)
+        is_renamed = new_names.get(part.paths.base) == path
+        if is_renamed and not choice.strip(file.owned.whole):
+            # The rename is undone, and the others' lines go back to the old name with the file.
+            part = replace(part, paths=part.paths._replace(result=part.paths.base))
+        if part.paths.result in earlier:
+            parts.append(_with_earlier(work, part, file, earlier[part.paths.result], choice.strip))
+        else:
+            parts.append(_by_owners(work, part, file, choice.strip, is_renamed=is_renamed))
+    return parts
+
+
+def _begin_part(choice: Choice, file: FileWork) -> FilePart:
+    staying = choice.strip(file.owned.writers)
+    spared = list(filter(choice.request.selects, staying))
+    left = []
+    if any(map(choice.request.is_unconfirmed, spared)):
+        left.append(Left(file.path, "unconfirmed"))
+    elif any(owner.inherited for owner in spared):
+        left.append(Left(file.path, "inherited"))
+    return FilePart(
+        file.path,
+        file_cuts.paths_of(file)._replace(result=file.path),
+        Blob(file.mode, file.content),
+        recorded=file.owned,
+        left=left,
+        is_guessed=any(owner.is_probable for owner in file.owned.writers - staying),
+    )
+
+
+def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: Earlier, strip: Strip) -> FilePart:
+    left = [*part.left, *_shared_lines(file, strip)]
+    owners = earlier.owned.owners if earlier.owned else NOBODY
+    if file.is_filtered and strip(owners) != owners:
+        # That version has older changes of the writer. Those can be undone after the others'.
+        left.append(Left(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
+    is_from_git = earlier.target is None and (bool(file.base) or _others_wrote(work, file, strip))
+    return replace(part, earlier=earlier, lines=file_cuts.lines_of(work, file), left=left, is_from_git=is_from_git)
+
+
+def _by_owners(work: Work, part: FilePart, file: FileWork, strip: Strip, *, is_renamed: bool) -> FilePart:
+    others = strip(file.owned.writers)
+    if others == file.owned.writers:
+        return part
+    if file.origin and not is_renamed:  # it is a second copy of a renamed file
+        return replace(part, conflicts=[Left(file.path, "built_on", names_of(others))])
+    if GITLINK in (file.mode, file.base and file.base.mode):
+        return replace(part, left=[*part.left, Left(file.path, "submodule")])
+    if not others and not is_renamed:
+        return _with_earlier(work, part, file, Earlier(None, raw=False), strip)
+    if file.divisible_lines is None:
+        return _in_one_piece(part, file, strip)
+    relabels = []
+    if file.origin and part.paths.result == file.path:
+        relabels.append(_relabel_deleted(file.origin.file, strip))
+    has_set_mode = file.owned.whole and not strip(file.owned.whole)
+    return replace(
+        part,
+        lines=file.divisible_lines,
+        mode=file.earlier_mode if has_set_mode else file.mode,
+        outdated=last_writes.outdated_version(work, file, part.paths.result, strip),
+        conflicts=list(_conflicts(file, strip)),
+        left=[*part.left, *_shared_lines(file, strip)],
+        relabels=relabels,
+    )
+
+
+def _in_one_piece(part: FilePart, file: FileWork, strip: Strip) -> FilePart:
+    owners = file.owned.owners
+    others = names_of(strip(owners))
+    if all(strip(frozenset({owner})) for owner in owners):  # one of several agents wrote it
+        relabel = Step(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
+        return replace(part, relabels=[relabel], left=[*part.left, Left(file.path, "shared", others)])
+    if file.is_filtered:
+        return replace(part, conflicts=[Left(file.path, "filtered", others, detail=ONE_PIECE)])
+    return replace(part, conflicts=[Left(file.path, "built_on", others)])
+
+
+def _relabel_deleted(old: FileWork, strip: Strip) -> Step:
+    """Somebody else's rename stays. The record of the old name forgets which lines the writer had removed."""
+    removals = []
+    for hunk in old.owned.removals:
+        if owners := strip(hunk.owners):
+            removals.append(msgspec.structs.replace(hunk, owners=owners))
+    return Step(old.path, old.state, Blob(0, None), owned=Owned(None, strip(old.owned.owners), tuple(removals)))
+
+
+def _shared_lines(file: FileWork, strip: Strip) -> list[Left]:
+    sharers = NOBODY
+    for line in file.divisible_lines or ():
+        for owners in filter(None, (line.added_by, line.removed_by)):
+            if strip(owners) != owners:
+                sharers |= strip(owners)
+    return [Left(file.path, "shared", names_of(sharers))] if sharers else []
+
+
+def _conflicts(file: FileWork, strip: Strip) -> Iterator[Left]:
+    rest = hunks.remainder(file.owned.lines or (), strip)
+    for line, touch_up in line_owners.touch_ups(rest.lines):
+        if line.touch_up and not (touch_up.committed or strip(touch_up.by)):
+            detail = "a later rename or reformatting depends on this one"
+            yield Left(file.path, "built_on", names_of(line.touch_up.by), detail=detail)
+            break
+    if damage := file_cuts.damage(file, NOBODY, NOBODY):
+        yield Left(file.path, "unverified", detail=damage.detail)
+
+
+def _others_wrote(work: Work, file: FileWork, strip: Strip) -> bool:
+    """Has anybody else saved the new file, if only with content that has no owners since a filter hides it?"""
+    for stored in work.store.entries_of(work.worktree, file.path):
+        if stored.entry.kind is not EntryKind.UNDO and strip(frozenset({stored.entry.writer})):
+            return True
+        if stored.entry.before is None:
+            break
+    return False

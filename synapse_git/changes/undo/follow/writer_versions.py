@@ -1,0 +1,263 @@
+"""Find the version before a writer, for each file in which no later change stands.
+
+Line owners do not show all that a writer has done. It may have moved or overwritten others' lines, exchanged the
+names of files, or changed a binary file. The earlier version is exact in these cases. But lines that moved between two
+files must go back at both ends or at neither, so the files are judged together.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
+from synapse_git.changes.undo.choose import trails
+from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.choose.trails import Trail
+from synapse_git.changes.undo.follow import last_writes
+from synapse_git.changes.undo.follow.last_writes import LastWrites
+from synapse_git.changes.undo.model import hunks, steps
+from synapse_git.changes.undo.model.parts import Earlier
+from synapse_git.changes.undo.model.steps import Span
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
+from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.writers import NOBODY, Writers, names
+from synapse_git.history.storage.file_owners import Owned
+from synapse_git.history.storage.records import Entry, EntryKind
+from synapse_git.repo import refs
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
+
+
+class _Candidate(NamedTuple):
+    """``owners``: who had changes in the ``earlier`` version. ``code``: the fingerprints of its lines.
+
+    ``moved_in``: others' lines that the file has, and that version lacks.
+    ``moved_out``: others' lines that only that version has, and that the writer has not overwritten.
+    """
+
+    earlier: Earlier
+    owners: Writers = NOBODY
+    code: frozenset[bytes] = frozenset()
+    moved_in: frozenset[bytes] = frozenset()
+    moved_out: frozenset[bytes] = frozenset()
+
+
+class WriterVersions:
+    """``files``: all changed files, by path. Methods may raise `CheckoutError`."""
+
+    def __init__(self, work: Work, versions: FileVersions, choice: Choice, files: Mapping[str, FileWork]) -> None:
+        self._work = work
+        self._versions = versions
+        self._choice = choice
+        self._strip = choice.strip
+        self._files = files
+        self._head = refs.head(work.tree.git_dir)
+        self._present_owners = NOBODY.union(*(file.state.ownership.owners for file in files.values()))
+
+    def find(self, own: Collection[str], new_names: Mapping[str, str]) -> dict[str, Earlier]:
+        """By path. ``own``: the files with lines of the writer. ``new_names``: the renamed ones, by their old names."""
+        renames = {old: new for old, new in new_names.items() if not self._strip(self._files[new].owned.whole)}
+        written = self._choice.named_trails(renames)
+        undisturbed = self._undisturbed(written)
+        paths = {*own, *written}.difference(new_names).union(renames)
+        candidates = {}
+        for path in paths:
+            if path in undisturbed:
+                candidate = self._before(path, written[path].own)
+            else:
+                candidate = self._before_last_writes(path, is_old_name=path in renames)
+            if candidate:
+                candidates[path] = candidate
+        # A file that drops out may be the other end of another move.
+        while True:
+            is_last_everywhere = not self._choice.request.pathspecs and paths & self._files.keys() <= candidates.keys()
+            halves = self._half_moves(candidates, undisturbed, is_last_everywhere=is_last_everywhere)
+            for both in renames.items():
+                if not all(path in candidates for path in both):
+                    halves.update(candidates.keys() & both)
+            if not halves:
+                return {path: candidate.earlier for path, candidate in candidates.items()}
+            for path in halves:
+                del candidates[path]
+
+    # ---- one file ----
+
+    def _undisturbed(self, written: Mapping[str, Trail]) -> set[str]:
+        """The paths that had only the person's work, and that nobody but the agent has changed since."""
+        persons = trails.in_persons_files(self._work, written)
+        if not any(trail.own[0].before for trail in persons.values()):
+            return set()  # all began as in HEAD, to which the line owners lead too
+        # These calls may have moved lines to a place where somebody has edited or undone them since.
+        continued: set[str] = set()
+        for trail in self._choice.trails.values():
+            is_untracked = not trail.own[0].at_head
+            if any(is_untracked or entry.kind is EntryKind.UNDO for entry in trail.others):
+                continued.update(entry.call for entry in trail.own)
+        paths = set()
+        for path, trail in persons.items():
+            is_continued = trail.others or any(entry.call in continued for entry in trail.own)
+            if not is_continued and self._has_only_plain_edits(path, trail):
+                paths.add(path)
+        return paths
+
+    def _has_only_plain_edits(self, path: str, trail: Trail) -> bool:
+        file, in_head = self._files.get(path), self._in_head(path)
+        if (file and file.is_filtered) or trail.own[0].author.how == "git":
+            return False
+        for entry in trail.own:
+            has_same_head = entry.at_head == (in_head.key if in_head else "")
+            if not has_same_head or last_writes.involves_git(entry) or entry.kind in last_writes.REPEATING:
+                return False
+        return True
+
+    def _before_last_writes(self, path: str, *, is_old_name: bool) -> _Candidate | None:
+        file = self._files.get(path)
+        last = last_writes.find(self._work, path, file, self._strip)
+        if last is None:
+            return None
+        if file is None:
+            is_loss = any(entry.victims for entry in last.entries)  # that is for `recover`
+            return self._before(path, last.entries) if last.are_all and not is_loss else None
+        is_plain_deletion = not file.mode and (is_old_name or not self._strip(file.owned.writers))
+        if file.divisible_lines is None and not is_plain_deletion:
+            return self._before_one_piece(file, last)
+        for _, touch_up in line_owners.touch_ups(file.owned.lines or ()):
+            if touch_up.committed and not self._strip(touch_up.by):
+                return None  # the earlier version lacks a rename that is committed by now
+        candidate = self._before(path, last.entries) if last.are_all else None
+        if candidate and self._was_adopted(file, last.entries[0], candidate):
+            return None
+        return candidate
+
+    def _before_one_piece(self, file: FileWork, last: LastWrites) -> _Candidate | None:
+        """Here the earlier version may have older changes of the writer, since there is no other way back."""
+        first, others = last.entries[0], self._strip(file.owned.writers)
+        if others == file.owned.writers:
+            return None
+        if first.before is None:
+            return self._before(file.path, last.entries) if last.are_all and not others else None
+        has_overwritten = bool(others) or any(entry.victims for entry in last.entries)
+        if not file.is_filtered and not (has_overwritten and self._strip(first.owners)):
+            return None  # nobody else has work in it, so it goes back to HEAD
+        target = steps.load(self._work, first.before)
+        if target is None:
+            return None
+        has_lines = not file.is_filtered and bool(target.content) and steps.is_text(target)
+        owned = None if has_lines and len(first.owners) == 1 else Owned(None, first.owners)
+        if has_lines and first.owners <= self._present_owners:
+            owned = last_writes.owners_before(self._work, first, file) or owned
+        earlier = Earlier(target, Span.before(first), owned=owned)
+        return _Candidate(earlier, first.owners, frozenset(_code_of(target.content)))
+
+    def _before(self, path: str, entries: Sequence[Entry]) -> _Candidate | None:
+        """The version before ``entries``. None if it is not kept."""
+        first, file, in_head = entries[0], self._files.get(path), self._in_head(path)
+        is_out_of_sight = file is None and self._work.store.file(self._work.worktree, path)
+        if is_out_of_sight or GITLINK in (in_head and in_head.mode, file and file.mode):
+            return None
+        earlier = Earlier(None, Span.before(first), raw=False)
+        if first.before is None and not (file and self._strip(file.owned.writers)):
+            return _Candidate(earlier)  # nobody else has written it
+        head = self._versions.load(Version.of_git(path, in_head)) or MISSING
+        version = steps.load(self._work, first.before) if first.before else head
+        if version is None:
+            return None
+        by_owners = self._by_owners(file) or head
+        if first.before:
+            earlier = self._as_earlier(file, first, version, by_owners)
+        code, planned = _code_of(version.content), _code_of(by_owners.content)
+        moved_in = (planned - code).keys() & self._others_code(file)
+        moved_out = code - planned - _code_of(head.content)
+        for entry in entries:
+            for hunk in entry.lost:
+                moved_out -= Counter(hunk.added)
+        return _Candidate(earlier, first.owners, frozenset(code), frozenset(moved_in), frozenset(moved_out))
+
+    def _as_earlier(self, file: FileWork | None, first: Entry, version: Blob, by_owners: Blob) -> Earlier:
+        owned = None
+        if first.owners <= self._present_owners:  # otherwise somebody has been given the lines since
+            owned = last_writes.owners_before(self._work, first, file)
+        stored = Blob(version.mode, last_writes.in_gits_form(version.content or b"", file))
+        if file and file.divisible_lines and not file.origin and stored == by_owners:
+            # In Git's form, an undo of single hunks can go by the line owners too.
+            rest = hunks.remainder(file.divisible_lines, self._strip)
+            owned = owned or Owned(rest.lines, self._strip(file.owned.whole))
+            return Earlier(stored, Span.before(first), raw=False, owned=owned)
+        return Earlier(version, Span.before(first), owned=owned)
+
+    def _was_adopted(self, file: FileWork, first: Entry, candidate: _Candidate) -> bool:
+        """Have changes got another writer than their entries say? Then the line owners count."""
+        strip = self._strip
+        owners_then = set(names(first.owners))
+        has_new_owner = not owners_then.issuperset(names(strip(file.owned.owners)))
+        if has_new_owner and not candidate.moved_in and not file.origin:
+            return True
+        if not candidate.code:
+            return False
+        returning = candidate.code - _code_of((self._by_owners(file) or MISSING).content).keys()
+        lines = file.owned.lines or ()
+        newly_removed = _code(line.text for line in lines if strip(line.removed_by) and not line.added_by)
+        for run in (first.ownership and first.ownership.runs) or ():
+            if not run.added_by:
+                newly_removed -= _code(run.texts)
+        if returning & newly_removed.keys():
+            return True  # a deletion by the writer is somebody else's now
+        has_lost_owner = not owners_then.issubset(names(file.owned.owners))
+        own = _code(line.text for line in lines if line.added_by and not line.removed_by and not strip(line.added_by))
+        return has_lost_owner and bool(returning & own.keys())
+
+    # ---- moves between files ----
+
+    def _half_moves(
+        self, candidates: Mapping[str, _Candidate], undisturbed: Collection[str], *, is_last_everywhere: bool
+    ) -> set[str]:
+        """The paths whose earlier version would lose others' lines, or bring some back that must stay away."""
+        returning: set[bytes] = set()
+        leaving: set[bytes] = set()
+        for candidate in candidates.values():
+            returning |= candidate.code
+            leaving |= candidate.moved_in
+        staying: set[bytes] = set()
+        for path in self._choice.trails.keys() - candidates.keys():
+            staying |= self._others_code(self._files.get(path))
+        halves = set()
+        for path, candidate in candidates.items():
+            lost = candidate.moved_in - returning
+            unexplained = candidate.moved_out - leaving
+            if unexplained & staying:
+                halves.add(path)  # they would be there twice
+            elif lost and unexplained:
+                continue  # the writer has changed the others' lines where they are
+            elif lost:
+                halves.add(path)
+            elif unexplained and path not in undisturbed:
+                # They may have been edited at the other end, or their writer may have been undone.
+                is_writers_doing = is_last_everywhere and candidate.owners <= self._present_owners
+                if not is_writers_doing:
+                    halves.add(path)
+        return halves
+
+    def _by_owners(self, file: FileWork | None) -> Blob | None:
+        """The text file without the writer's lines."""
+        if file is None or file.divisible_lines is None:
+            return None
+        return Blob(file.mode, hunks.remainder(file.divisible_lines, self._strip).content)
+
+    def _others_code(self, file: FileWork | None) -> set[bytes]:
+        if file is None or not file.owned.lines:
+            return set()
+        rest = hunks.remainder(file.owned.lines, self._strip)
+        return set(_code(line.text for line in rest.lines if line.added_by and not line.removed_by))
+
+    def _in_head(self, path: str) -> TreeEntry | None:
+        return index.file_at(self._work.tree, self._head, path)
+
+
+def _code_of(content: bytes | None) -> Counter[bytes]:
+    return _code(line_matching.split(content or b""))
+
+
+def _code(texts: Iterable[bytes]) -> Counter[bytes]:
+    return Counter(map(line_matching.fingerprint, filter(line_matching.is_significant, texts)))

@@ -1,0 +1,162 @@
+"""Find the index entries that undone changes have moved or removed, as `git mv` and `git rm` do.
+
+The history does not record the index. So each entry is compared with the files as the undo leaves them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache, cached_property
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions
+from synapse_git.changes.undo.choose.trails import Trail
+from synapse_git.changes.undo.model.steps import present_version
+from synapse_git.changes.work import separation
+from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.history.lines import line_matching, line_owners, same_file
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.repo import refs
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
+
+# An entry that no file has in HEAD is compared with this many changed files.
+_MAX_CANDIDATES = 50
+
+
+class MovedEntries:
+    """``targets``: by path, what the undo writes, in the worktree's form. Methods may raise `CheckoutError`."""
+
+    def __init__(self, work: Work, real: index.Index, targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
+        self._work = work
+        self._targets = targets
+        self._trails = trails
+        self._head = refs.head(work.tree.git_dir)
+        self._result = cache(self._read_result)
+        self._lines = cache(self._diff_result)
+        # A file that was moved away and back needs no step, but its entry may have gone only one way.
+        self._paths = {*targets, *(path for path, trail in trails.items() if trail.is_round_trip)}
+        # The history never sees a name that a file had only within one call.
+        without_file = map(repo_paths.from_bytes, real.git("ls-files", "--deleted", "-z").split(b"\0")[:-1])
+        self._staged = real.entries({*self._paths, *without_file})
+
+    def is_in_place(self, path: str) -> bool:
+        """Has the path an entry without any undone change?"""
+        entry = self._staged.get(path)
+        return entry is not None and self._fits(entry, path)
+
+    def corrections(self) -> dict[str, TreeEntry | None]:
+        """HEAD's entry for each path whose own was removed, or replaced by that of another file."""
+        reset = set()
+        origins = set()
+        for path, entry in self._staged.items():
+            if entry.mode in (0, GITLINK) or self.is_in_place(path):
+                continue
+            if found := self._origins(entry):
+                origins.update(found)
+                reset.add(path)
+            elif path not in self._targets and self._is_undone_version(entry, path):
+                reset.add(path)
+        for path in self._displaced:
+            if path in self._staged or not self._in_head(path):
+                continue
+            # Any other staged deletion is somebody's `git rm --cached`.
+            if path in origins or self._was_removed(path):
+                reset.add(path)
+        return {path: self._in_head(path) for path in reset}
+
+    def _was_removed(self, path: str) -> bool:
+        """Have the undone changes deleted the file? If one call also made a new one, only the content shows that."""
+        if path not in self._trails:
+            return False
+        earlier = line_matching.split(self._result(path).content or b"")
+        for entry in self._trails[path].own:
+            if not entry.after.mode:
+                return True
+            content = self._work.store.blobs.get(entry.after.blob) if entry.after.blob else None
+            if content is not None and not same_file.has_part(earlier, line_matching.split(content)):
+                return True
+        return False
+
+    def _origins(self, entry: TreeEntry) -> list[str]:
+        """The restored files that may have had this entry."""
+        if paths := self._displaced_by_head.get(entry):
+            return paths
+        return [path for path in self._displaced_with_changes if self._fits(entry, path)]
+
+    @cached_property
+    def _displaced(self) -> list[str]:
+        """The files that exist after the undo, and have no fitting entry."""
+        return [path for path in sorted(self._paths) if not self.is_in_place(path) and self._result(path).mode]
+
+    @cached_property
+    def _displaced_by_head(self) -> dict[TreeEntry | None, list[str]]:
+        by_entry: dict[TreeEntry | None, list[str]] = {}
+        for path in self._paths:
+            if not self.is_in_place(path):
+                by_entry.setdefault(self._in_head(path), []).append(path)
+        return by_entry
+
+    @cached_property
+    def _displaced_with_changes(self) -> list[str]:
+        changed = []
+        for path in self._displaced:
+            in_head = self._in_head(path)
+            if in_head is None or not has_content(in_head, self._result(path).content):
+                changed.append(path)
+        return changed[:_MAX_CANDIDATES]
+
+    def _is_undone_version(self, entry: TreeEntry, path: str) -> bool:
+        trail = self._trails.get(path)
+        if trail is None or not trail.is_round_trip:
+            return False
+        content = self._content(entry)
+        blobs = (change.after.blob for change in trail.own if change.after.blob)
+        return any(has_content(TreeEntry(0, blob), content) for blob in blobs)
+
+    def _fits(self, entry: TreeEntry, path: str) -> bool:
+        """Is it HEAD's version of the file, with none, some or all of the changes that stay there?"""
+        in_head = self._in_head(path)
+        if entry == in_head:
+            return True
+        result = self._result(path)
+        if not result.mode or entry.mode not in (result.mode, in_head and in_head.mode):
+            return False
+        if has_content(entry, result.content):
+            return True
+        content = self._content(entry)
+        if not content or b"\0" in content:
+            return False
+        for span in separation.align(self._lines(path), line_matching.split(content)):
+            if span.unknown or not all(map(line_owners.is_changed, span.missing)):
+                return False
+        return True
+
+    def _diff_result(self, path: str) -> list[Line]:
+        """The file after the undo, as changes to HEAD."""
+        lines = line_owners.from_head(line_matching.split(self._result(path).content or b""))
+        return line_owners.diffed_against(lines, line_matching.split(self._content(self._in_head(path)) or b""))
+
+    def _read_result(self, path: str) -> Blob:
+        """The file after the undo, as Git would store it. A large one has no content."""
+        work = self._work
+        if path not in self._paths:
+            return MISSING
+        versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+        mode, content = self._targets.get(path) or versions.load(present_version(work, path)) or MISSING
+        if content is None or len(content) > HISTORY_MAX_FILE_BYTES:
+            return Blob(mode, None)
+        file = work.file(path)
+        if file and file.state.stored:
+            content = work.tree.as_stored({path: content}).get(path, content)
+        return Blob(mode, content)
+
+    def _content(self, entry: TreeEntry | None) -> bytes | None:
+        if entry is None or entry.mode == GITLINK:
+            return None
+        return self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+
+    def _in_head(self, path: str) -> TreeEntry | None:
+        return index.file_at(self._work.tree, self._head, path)

@@ -1,0 +1,65 @@
+"""Describe what an undo has made of each file, or would make of it. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo.check.plans import Plan
+from synapse_git.changes.undo.model import steps as undo_steps
+from synapse_git.changes.undo.model.steps import Step, is_kept
+from synapse_git.changes.undo.request import (
+    Done,
+    Preview,
+    Result,
+)
+from synapse_git.changes.undo.write.preparing import FileWrite
+from synapse_git.changes.work import patches
+from synapse_git.changes.work.checkout_work import Work, names_of
+from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.history.storage.records import Copy
+from synapse_git.repo import refs
+
+
+def done(work: Work, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
+    """``writes``: those that were made."""
+    files = []
+    for write in sorted(writes, key=lambda write: write.step.path):
+        path = write.step.path
+        files.append(_done(plan, write.step, _result(work, path), write.copy, _writers(work, path)))
+    return files
+
+
+def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
+    """Ignored files may hold secrets, so they are only named."""
+    done, sides, head = [], {}, refs.head(work.tree.git_dir)
+    ignored = work.tree.ignored([write.step.path for write in writes if write.step.state is None])
+    for step, _, copy, target, _ in sorted(writes, key=lambda write: write.step.path):
+        base = index.file_at(work.tree, head, step.path)
+        is_ignored = step.state.ignored if step.state else step.path in ignored and not base
+        is_clean = base and base.mode == target.mode and (step.target is None or has_content(base, target.content))
+        result: Result = "restored" if is_ignored else "clean" if is_clean else "modified"
+        done.append(_done(plan, step, result if target.mode else "deleted", copy))
+        if not is_ignored and not work.is_hidden(step.path) and (standing := undo_steps.load(work, copy)):
+            sides[step.path] = standing, target
+    return Preview(done, patches.between(work.tree, sides, patches.TO_READ))
+
+
+def _done(plan: Plan, step: Step, result: Result, copy: Copy, writers: Sequence[str] | None = None) -> Done:
+    path, is_committed = step.path, step.is_committed and result != "clean"
+    return Done(path, result, is_kept(copy), writers, path in plan.guessed, path in plan.with_markers, is_committed)
+
+
+def _result(work: Work, path: str) -> Result:
+    full = work.tree.full(path)
+    is_file = os.path.islink(full) or os.path.isfile(full)  # a directory may have come back in its place
+    if not is_file or work.tree.is_alias(path):
+        return "deleted"
+    state = work.store.file(work.worktree, path)
+    return "clean" if state is None else "restored" if state.ignored else "modified"
+
+
+def _writers(work: Work, path: str) -> list[str]:
+    state = work.store.file(work.worktree, path)
+    return names_of(state.ownership.owners) if state and not state.ignored else []

@@ -1,0 +1,160 @@
+"""Take undone changes out of the index. What only the index has stays there, or gets a copy in the history."""
+
+from __future__ import annotations
+
+import stat
+from collections.abc import Collection, Mapping, Sequence
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo.choose.choice import stripper
+from synapse_git.changes.undo.choose.trails import Trail
+from synapse_git.changes.undo.model import hunks
+from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.write.moved_entries import MovedEntries
+from synapse_git.changes.work import separation, staged_versions, worktree_files
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.work.separation import Strip
+from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import Writers
+from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.history.recovery import backups
+from synapse_git.repo import uncommitted
+from synapse_git.repo.git_objects import TreeEntry
+
+
+class Unstaging:
+    """The caller holds `index.locked`. Methods may raise `CheckoutError` and `OSError`.
+
+    ``files``, ``staged``: the files and their index entries before the undo.
+    ``kept_at``: by path, the time of the copy of a staged version that was in no file.
+    """
+
+    def __init__(
+        self, work: Work, files: Mapping[str, FileWork], staged: Mapping[str, TreeEntry], strip: Strip, request: Request
+    ) -> None:
+        self.kept_at: dict[str, float] = {}
+        self._work = work
+        self._files = files
+        self._staged = staged
+        self._strip = strip
+        self._actor = request.acting
+        self._strip_agent = stripper(request, inherited=True)
+        self._unstaged: set[str] = set()
+        self._whole: set[str] = set()
+
+    def begin(self, steps: Sequence[Step], targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
+        """Call it before the files change. After a kill, a second undo finds only what the files still have.
+
+        ``targets``: by path, what each step writes, in the worktree's form.
+        """
+        if not steps:
+            return
+        contents: dict[str, tuple[int, bytes]] = {}
+        with index.private_copy(self._work.tree) as real:
+            moved = MovedEntries(self._work, real, targets, trails)
+            entries = moved.corrections()
+            listed = real.git("ls-files", "--modified", "-z", "--", *uncommitted.specs(targets))
+            modified = set(map(repo_paths.from_bytes, listed.split(b"\0")))
+            for step in steps:
+                file, entry = self._files.get(step.path), self._staged.get(step.path)
+                if file is None or entry == file.base or step.path in entries or moved.is_in_place(step.path):
+                    continue
+                if step.is_committed:
+                    contents |= self._without_uncommitted(step, file, entry)
+                elif entry is None:  # a staged deletion is the writer's only if the file is gone too
+                    entries |= {} if file.mode else {step.path: file.base}
+                elif file.mode and (step.path not in modified or _is_same(entry, file)):
+                    entries[step.path] = file.base
+                    self._whole.add(step.path)
+                elif rest := self._rest(step, file, entry):
+                    if rest.content is None:
+                        entries[step.path] = file.base
+                    else:
+                        contents[step.path] = rest.mode, rest.content
+            if entries or contents:
+                real.put(entries)
+                real.put_contents(contents)
+                real.install()
+        self._unstaged = {*entries, *contents}.intersection(targets)
+
+    def end(self, written: Collection[str]) -> None:
+        """Stage again what the others have in files that were staged whole, and all of the files that stayed."""
+        if not written and not self._unstaged:
+            return
+        entries = {path: self._staged.get(path) for path in self._unstaged.difference(written)}
+        for path in written:
+            file, entry = self._files.get(path), self._staged.get(path)
+            if entry and path not in self._unstaged and (file is None or entry == file.base):
+                entries[path] = entry  # drops the cached size, which line endings may have changed
+        changed = {path: file for path in self._whole.intersection(written) if (file := self._work.file(path))}
+        with index.private_copy(self._work.tree) as real:
+            real.put(entries)
+            real.add(path for path, file in changed.items() if file.mode)
+            real.refresh()
+            real.install()
+
+    def _is_undone(self, owners: Writers) -> bool:
+        return bool(owners) and not self._strip(owners)
+
+    def _without_uncommitted(self, step: Step, file: FileWork, entry: TreeEntry | None) -> dict[str, tuple[int, bytes]]:
+        """The staged version without the undone changes that HEAD lacks. The undo of a commit is not staged."""
+        if not (entry and step.target and step.target.mode and file.divisible_lines):
+            return {}
+        result = step.target.content or b""
+        if file.state.stored:
+            result = result.replace(b"\r\n", b"\n")
+        lines = hunks.only_differing(line_matching.split(result), file.divisible_lines, self._strip_agent)
+        staged = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+        if not staged:
+            return {}
+        spans = separation.align(lines, line_matching.split(staged))
+        kept = separation.switched(spans, lambda owners: bool(owners) and not self._strip_agent(owners), on=False)
+        return {step.path: (entry.mode, separation.join(kept))}
+
+    def _rest(self, step: Step, file: FileWork, entry: TreeEntry) -> Blob | None:
+        """What remains of a staged version that is not the file's. None: all of it. No content: HEAD's entry."""
+        content = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
+        if content is None:
+            return None
+        target = step.target
+        vanishes = not file.base and not (target and target.mode)
+        lines = _stored_lines(step, file)
+        if lines is not None and content and b"\0" not in content and stat.S_ISREG(entry.mode):
+            spans = separation.align(lines, line_matching.split(content))
+            text = separation.join(separation.switched(spans, self._is_undone, on=False))
+            mode = (target.mode if target and target.mode else file.earlier_mode) if entry.mode == file.mode else 0
+            rest = Blob(mode or entry.mode, text if text or file.base else None)
+        elif vanishes or (target is None and self._is_the_writers(step.path, entry)):
+            rest = Blob(0, None)
+        else:
+            return None
+        elsewhere = {*line_matching.split(rest.content or b""), *line_matching.split(file.content or b"")}
+        if not elsewhere.issuperset(line_matching.split(content)):
+            form = worktree_files.checked_out(self._work.tree, {step.path: Blob(entry.mode, content)})[step.path]
+            mode = file.state.copy.mode if file.mode == entry.mode else entry.mode
+            store, worktree = self._work.store, self._work.worktree
+            at = backups.keep_staged(store, worktree, step.path, mode, form.content or b"", self._actor)
+            self.kept_at[step.path] = at
+        return rest
+
+    def _is_the_writers(self, path: str, staged: TreeEntry) -> bool:
+        """Did the writer ever leave the file with this content?"""
+        writers = staged_versions.writers_of(self._work, path, staged)
+        return any(self._is_undone(frozenset({writer})) for writer in writers)
+
+
+def _is_same(entry: TreeEntry, file: FileWork) -> bool:
+    return has_content(entry, file.content) and entry.mode in (file.mode, file.earlier_mode)
+
+
+def _stored_lines(step: Step, file: FileWork) -> Sequence[Line] | None:
+    """The step's lines in the form that the index has; None if a filter has made another text of them."""
+    if step.lines is None or not step.raw or not file.state.stored:
+        return step.lines
+    if (file.load(file.state.copy.blob) or b"").replace(b"\r\n", b"\n") != file.content:
+        return None
+    return [line._replace(text=line.text.replace(b"\r\n", b"\n")) for line in step.lines]

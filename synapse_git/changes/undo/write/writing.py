@@ -1,0 +1,88 @@
+"""Carry out a plan: change the index and the files, and record that."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.changes.undo.check.plans import Plan
+from synapse_git.changes.undo.model import steps as undo_steps
+from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.request import (
+    Left,
+    Unstaged,
+)
+from synapse_git.changes.undo.write import recording
+from synapse_git.changes.undo.write.preparing import FileWrite, Prepared, failed
+from synapse_git.changes.undo.write.unstaging import Unstaging
+from synapse_git.changes.work import worktree_files
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.recording.recorder import CauseOf, Recorder
+from synapse_git.history.storage.replacing import Replacer, Snapshot
+
+
+class Written(NamedTuple):
+    """``id``: names the undo. ``failures``: the files that could not be written."""
+
+    id: str
+    paths: set[str]
+    failures: Sequence[Left]
+    unstaged: Sequence[Unstaged]
+
+
+def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, cause_of: CauseOf) -> Written:
+    """The caller holds `index.locked`. Raises: CheckoutError, OSError."""
+    choice, request = plan.choice, plan.choice.request
+    undo_id = os.urandom(4).hex()
+    copies, targets, causes, exact = {}, {}, {}, {}
+    for write in prepared.writes:
+        step, path = write.step, write.step.path
+        copies[path], targets[path] = write.copy, write.target
+        causes[path] = recording.cause_for(step, request, undo_id, choice.since)
+        exact[path] = recording.with_exact_owners(work, step, prepared.files.get(path), request, causes[path])
+    unstaging = Unstaging(work, prepared.files, prepared.staged, choice.strip, request)
+    unstaging.begin([write.step for write in prepared.writes], targets, plan.trails)
+    failures: list[Left] = []
+    written = _write(work, prepared.writes, failures)
+    recording.record(recorder, request, written, copies, causes, cause_of, choice.turn_numbers)
+    carried = {step.moves_to for step in written if step.state}
+    for step in (*written, *prepared.relabels):
+        was_clean = not step.state and step.path not in carried
+        recording.set_owners(work, exact.get(step.path, step), request.acting, was_clean=was_clean)
+    paths = {step.path for step in written}
+    unstaging.end(paths)
+    unstaged = [Unstaged(path, at) for path, at in sorted(unstaging.kept_at.items()) if path in paths]
+    return Written(undo_id, paths, failures, unstaged)
+
+
+def _write(work: Work, writes: Sequence[FileWrite], left: list[Left]) -> list[Step]:
+    """Returns the steps that were taken. Deletions come first, since a directory may have replaced a file."""
+    written = []
+    with Replacer(work.store.folder) as replacer:
+        for step, standing, _, target, model in sorted(writes, key=lambda write: bool(write.target.mode)):
+            try:
+                if target.mode:
+                    worktree_files.write(replacer, work.tree, step.path, standing, target, model)
+                else:
+                    worktree_files.delete(replacer, work.tree, step.path, standing)
+            except OSError as error:
+                left.append(failed(step, error))
+            else:
+                written.append(step)
+        paths = {step.path for step in written}
+        for write in writes:
+            step = write.step
+            if step.moves_to and step.path in paths and step.moves_to not in paths and _put_back(work, replacer, write):
+                written.remove(step)
+    return written
+
+
+def _put_back(work: Work, replacer: Replacer, deletion: FileWrite) -> bool:
+    """A file that could not get its old name back keeps the new one. Returns whether it is there again."""
+    with suppress(OSError):
+        if content := undo_steps.load(work, deletion.copy):
+            worktree_files.write(replacer, work.tree, deletion.step.path, Snapshot(), content, deletion.copy)
+            return True
+    return False
