@@ -23,6 +23,8 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 MISSING = Blob(0, b"")
 MAX_HEAD_MOVES = 200
+# No text file has this byte.
+_MASK = b"\0"
 
 
 class Version(NamedTuple):
@@ -228,9 +230,27 @@ def replayed(first: Blob, writes: Sequence[Write]) -> list[Line] | None:
         rest = after_undo(lines, write.undoes, texts)
         if not rest and (earlier := [before[writer] for writer in before if writer in write.undoes]):
             rest = after_undo(earlier[0], undone, texts)  # it went back to the version before them
-        result = rest or written(lines, write.writer, texts, write.places)
+        result = rest or _apply(lines, write, texts)
         lines = put_aside.follow(lines, result) if write.writer.how == "git" else result
     return lines
+
+
+def _apply(lines: Sequence[Line], write: Write, texts: Sequence[bytes]) -> list[Line]:
+    """A turn that types a line again, after somebody has removed it from an earlier turn, is its new writer."""
+    if not _is_typed(write) or write.undoes:
+        return written(lines, write.writer, texts, write.places)
+    # A write revives a removed line that has the same text, so that text is masked meanwhile.
+    typed, masked = set(texts).difference(line_owners.current(lines)), list(lines)
+    for row, line in enumerate(lines):
+        if line.text in typed and line_matching.is_significant(line.text):
+            is_agents = any(writer.agents for writer in line.added_by)
+            if is_agents and write.writer not in line.added_by | line.removed_by:
+                masked[row] = line._replace(text=_MASK + line.text)
+    result = written(masked, write.writer, texts, write.places)
+    for row, line in enumerate(result):
+        if line.text.startswith(_MASK):
+            result[row] = line._replace(text=line.text.removeprefix(_MASK))
+    return result
 
 
 def since_clean(newest_first: Iterable[Entry]) -> int:

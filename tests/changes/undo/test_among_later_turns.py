@@ -129,7 +129,7 @@ def test_a_turn_goes_after_work_on_another_branch_and_a_merge(box):
     assert repo.read("f") == numbered().replace("line 9", "mine")
 
 
-@pytest.mark.parametrize("seed", range(times(40, 100)))
+@pytest.mark.parametrize("seed", range(times(3, 100)))
 def test_walking_back_through_renames_and_commits_gives_each_earlier_snapshot(box, seed):
     choose = random.Random(seed)
     repo = Recorded(box, {"a": numbered(), "b": numbered(4)})

@@ -47,7 +47,7 @@ class ChosenTurns:
         self.is_inherited = self._every[-1].session != self.turns[0].session
         self.by_turn = TurnWork(work, request.writer, ())
         in_span = work.store.entries_naming(self.agent, self.start, self.end)
-        self.entries = [stored for stored in in_span if self._turn_at(stored.entry.at) in self.writers]
+        self.entries = [stored for stored in in_span if self.turn_at(stored.entry.at) in self.writers]
         self._repairs = _repairs(self.agent, self.entries)
         self._included = {stored.id for stored in self.entries if self._is_by_agent(stored)}
 
@@ -62,7 +62,7 @@ class ChosenTurns:
         if entry.kind is EntryKind.UNDO:
             return UNDO
         if self._is_by_agent(stored):
-            return self._turn_at(entry.at) or entry.writer
+            return self.turn_at(entry.at) or entry.writer
         if turn_review.is_by(self.agent, entry):
             return self._adopted.new_writer(stored) or entry.writer
         return entry.author
@@ -121,7 +121,7 @@ class ChosenTurns:
             return [turn for turn in self._every if turn.number >= first.number]
         return [first]
 
-    def _turn_at(self, at: float) -> Writer | None:
+    def turn_at(self, at: float) -> Writer | None:
         begun = bisect_right(self._every, at, key=lambda turn: turn.start)
         if begun and at < self._every[begun - 1].end:
             return _as_writer(self._every[begun - 1].number)

@@ -12,11 +12,11 @@ from functools import cached_property
 from itertools import chain, pairwise
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
+from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
+from synapse_git.changes.undo.follow import round_trips
 from synapse_git.changes.undo.follow.later_changes import LaterChanges
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.work.checkout_work import Work
@@ -86,29 +86,24 @@ _Stay = list[Change]
 
 
 class Lineages:
-    """In one checkout, from the Unix time ``since`` on. Methods may raise `CheckoutError`.
+    """In one checkout, from the chosen turns on. Methods may raise `CheckoutError`.
 
     ``through_commits``: a committed rename counts like any other. Otherwise a rename is followed only if it is on
     record, and all or nothing of it is committed. ``chosen``: the entries to undo, also those of removed worktrees.
     """
 
     def __init__(
-        self,
-        work: Work,
-        versions: FileVersions,
-        since: float,
-        *,
-        through_commits: bool = False,
-        chosen: Sequence[Stored] = (),
+        self, work: Work, versions: FileVersions, turns: ChosenTurns, chosen: Sequence[Stored], *, through_commits: bool
     ) -> None:
         self._work = work
         self._versions = versions
-        self._since = since
+        self._turns = turns
+        self._since = turns.start_of(turns.undone_since)
         self._through_commits = through_commits
         self._chosen_ids = {stored.id for stored in chosen}
         self._chosen_paths = {stored.path for stored in chosen}
         self._elsewhere = [stored for stored in chosen if stored.worktree != work.worktree]
-        self._later = LaterChanges(work, versions, since)
+        self._later = LaterChanges(work, versions, turns.start)
         self._commits = CommittedRenames(work.tree.root, work.tree.objects)
         self._head = refs.head(work.tree.git_dir)
         # By the id of each creation that has been followed, that of its deletion.
@@ -263,19 +258,14 @@ class Lineages:
         entries = self._work.store.entries_from(self._work.worktree, path, first_id)
         entries += [stored for stored in self._elsewhere if stored.path == path and stored.id >= first_id]
         changes = [self._change(stored) for stored in sorted(entries, key=lambda stored: stored.id)]
-        return _without_repeated_deletions(self._without_stashing(self._without_redone(changes)))
+        changes = round_trips.without_redone(self._versions, self._turns, changes)
+        changes = round_trips.without_undone(self._versions, self._turns, changes, self._may_drop)
+        changes = round_trips.without_stashing(self._versions, changes)
+        return round_trips.without_repeated_deletions(changes)
 
-    def _without_redone(self, changes: Sequence[Change]) -> list[Change]:
-        """An undo and its exact reversal cancel out. Apart, they might look like two more renames."""
-        result: list[Change] = []
-        for change in changes:
-            follows_undo = bool(result) and _kind(result[-1]) is EntryKind.UNDO
-            is_recovery = _kind(change) is EntryKind.RECOVERY and _id(change) not in self._chosen_ids
-            if follows_undo and is_recovery and self._versions.is_same(result[-1].before, change.after):
-                result.pop()
-            else:
-                result.append(change)
-        return result
+    def _may_drop(self, undone: Stored) -> bool:
+        """Without a later commit and its undo, the chosen changes would look uncommitted."""
+        return self._through_commits or self.has_same_head(undone)
 
     def _change(self, stored: Stored) -> Change:
         change = self._versions.change(stored)
@@ -285,27 +275,6 @@ class Lineages:
         mode, _, blob = stored.entry.base.partition(" ")
         in_head = TreeEntry(int(mode, 8), blob) if blob else None
         return change._replace(after=Version.of_git(stored.path, in_head))
-
-    def _without_stashing(self, changes: Sequence[Change]) -> list[Change]:
-        """A stash and its pop become one change, or none. Apart, they would look like a rename and its reversal."""
-        result: list[Change] = []
-        stash_at = None
-        for change in changes:
-            if change.moved == "pop" and stash_at is not None:
-                stash = result[stash_at]
-                del result[stash_at:]
-                if not self._versions.is_same(stash.before, change.after):
-                    result.append(
-                        Change(stash.before, change.after, change.stored and _continued(change.stored, stash))
-                    )
-                stash_at = None
-                continue
-            if change.moved == "stash" and result:
-                stash_at = len(result)
-            elif change.stored and change.stored.entry.author.how != "git":
-                stash_at = None
-            result.append(change)
-        return result
 
     def _successor(self, earlier: Sequence[Change], change: Change) -> Stored | None:
         """If ``change`` is a deletion, the creation of the file that took over its content."""
@@ -322,7 +291,9 @@ class Lineages:
             if not self._may_follow(creation, deletion, spans_calls=spans_calls and _is_creation(creation.entry)):
                 return False
             if is_committed and self._through_commits:
-                return True
+                # A file that was overwritten has a history of its own.
+                arrival = self._versions.change(creation)
+                return _is_creation(creation.entry) or self._versions.is_same(arrival.before, arrival.after)
             if is_committed:
                 return self._is_in_head(creation.path)
             # The rename of a file that HEAD never had is committed with its new name alone.
@@ -351,7 +322,9 @@ class Lineages:
         if deletion.entry.call or creation.entry.call:
             is_same_moment = creation.entry.call == deletion.entry.call
         else:
-            is_same_moment = abs(creation.entry.at - deletion.entry.at) <= _SAME_RENAME_S
+            is_same_turn = self._turns.turn_at(creation.entry.at) == self._turns.turn_at(deletion.entry.at)
+            is_near = abs(creation.entry.at - deletion.entry.at) <= _SAME_RENAME_S
+            is_same_moment = is_near and (is_same_turn or not deletion.entry.writer.agents)
         return (is_same_moment or spans_calls) and creation.path != deletion.path
 
     def _is_committed(self, creation: Stored) -> bool:
@@ -393,10 +366,6 @@ def _id(change: Change) -> int:
     return change.stored.id if change.stored else 0
 
 
-def _kind(change: Change) -> EntryKind | None:
-    return change.stored.entry.kind if change.stored else None
-
-
 def _split_after_deletions(changes: Sequence[Change]) -> list[_Stay]:
     stays: list[_Stay] = []
     for change in changes:
@@ -409,27 +378,6 @@ def _split_after_deletions(changes: Sequence[Change]) -> list[_Stay]:
 def _distance(creation: Stored, deletion: Stored) -> tuple[bool, int]:
     """A reset records both halves of a rename again, and its creation may be as near to the first deletion."""
     return creation.entry.moved != deletion.entry.moved, abs(creation.id - deletion.id)
-
-
-def _without_repeated_deletions(changes: Sequence[Change]) -> list[Change]:
-    """When a reset takes back the commit of a deletion, the missing file is recorded as deleted again."""
-    result: list[Change] = []
-    for change in changes:
-        is_repeated = bool(result) and not result[-1].after.mode and not change.after.mode
-        if not (is_repeated and change.stored and _may_be_reset(change.stored.entry)):
-            result.append(change)
-    return result
-
-
-def _may_be_reset(entry: Entry) -> bool:
-    is_typed_by_agent = bool(entry.writer.agents) and entry.author.how != "git"
-    return entry.is_from_head and entry.kind is not EntryKind.UNDO and not is_typed_by_agent
-
-
-def _continued(pop: Stored, stash: Change) -> Stored:
-    """``pop`` as the entry of a change that began before ``stash``."""
-    before = stash.stored.entry.before if stash.stored else None
-    return pop._replace(entry=replace(pop.entry, before=before, moved="head"))
 
 
 def _is_first_edit(entry: Entry) -> bool:

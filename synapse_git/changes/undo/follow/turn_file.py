@@ -188,16 +188,15 @@ class TurnFile:
         return part
 
     def _brought_back(self) -> set[bytes]:
-        """The lines that the undo of a later commit has restored. They are on record as its actor's."""
-        texts: set[bytes] = set()
-        for before, after, stored in self._lineage.changes:
-            if self._is_committed and stored and stored.entry.kind in (EntryKind.UNDO, EntryKind.RECOVERY):
-                unchanged = self._texts(before) if before.path == after.path else set()
-                texts |= self._texts(after) - unchanged
-        return texts
-
-    def _texts(self, version: Version) -> set[bytes]:
-        return set(line_matching.split((self._versions.load(version) or MISSING).content or b""))
+        """The lines that the undo of a later commit may have restored. They are on record as its actor's."""
+        if not self._choice.request.committed:
+            return set()
+        since = self._work.store.entries_from(self._work.worktree, self._path, self._lineage.entries[0].id)
+        for stored in reversed(since):
+            if stored.entry.kind in (EntryKind.UNDO, EntryKind.RECOVERY):
+                version = self._versions.load(self._versions.change(stored).after) or MISSING
+                return set(line_matching.split(version.content or b""))
+        return set()
 
     def _rest_of(self, part: FilePart) -> bytes:
         return hunks.remainder(part.lines or (), self._turns.strip).content

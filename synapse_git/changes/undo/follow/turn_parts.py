@@ -19,8 +19,7 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
     """In the files that Git does not ignore. Raises: CheckoutError."""
     request = choice.request
     entries = _chosen_entries(work, turns, with_committed=request.committed)
-    since = turns.start_of(turns.undone_since)
-    follower = Lineages(work, versions, since, through_commits=request.committed, chosen=entries)
+    follower = Lineages(work, versions, turns, entries, through_commits=request.committed)
     # A replay begins with the earlier turns that were undone since. Otherwise it would bring back a line of theirs
     # which the chosen turns had removed or moved.
     first_ids: dict[str, int] = {}
