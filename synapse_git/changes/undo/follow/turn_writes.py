@@ -14,7 +14,7 @@ from synapse_git.changes.undo.follow import amendments
 from synapse_git.changes.undo.follow.amendments import Amended
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines import line_matching
-from synapse_git.history.storage.records import EntryKind
+from synapse_git.history.storage.records import Entry, EntryKind, Move
 
 
 class TurnWrites(NamedTuple):
@@ -32,7 +32,7 @@ class TurnWrites(NamedTuple):
         for change, following in zip_longest(changes, changes[1:]):
             if change.stored and change.stored.id in redone:
                 # Like a stash and its pop, the pair leaves each line its writer.
-                writes.append(Write(PUT_ASIDE, self.versions.load(change.after)))
+                writes.append(Write(PUT_ASIDE, self.versions.load(change.after), moved=redone[change.stored.id]))
                 continue
             writes.append(self._write(change))
             if self._is_by_hooks(change, following):
@@ -46,7 +46,7 @@ class TurnWrites(NamedTuple):
 
     def _write(self, change: Change) -> Write:
         stored, result = change.stored, self.versions.load(change.after)
-        is_from_commits = stored is None or stored.entry.kind is EntryKind.HEAD_MOVE
+        is_from_commits = stored is None or _came_with_head(stored.entry)
         if self.is_committed and is_from_commits:
             return Write(LATER, result)
         places = stored.entry.places if stored else ()
@@ -56,14 +56,14 @@ class TurnWrites(NamedTuple):
             writer = min(undoes)
         return Write(writer, result, places, undoes, change.moved)
 
-    def _undos_and_redos(self, changes: Sequence[Change]) -> set[int]:
-        """The ids of the undos that a recovery has reversed, and of those recoveries."""
+    def _undos_and_redos(self, changes: Sequence[Change]) -> dict[int, Move]:
+        """By id, the undos that a recovery has reversed, and those recoveries."""
         entries = [change.stored for change in changes if change.stored]
-        ids: set[int] = set()
+        moves: dict[int, Move] = {}
         for undo_id, reversal in standing_undos.reversals(self.versions, entries).items():
             if reversal.entry.kind is EntryKind.RECOVERY:
-                ids.update((undo_id, reversal.id))
-        return ids
+                moves[undo_id], moves[reversal.id] = "stash", "pop"
+        return moves
 
     def _is_by_hooks(self, change: Change, following: Change | None) -> bool:
         if self.turns.includes(change.stored):
@@ -110,3 +110,9 @@ class TurnWrites(NamedTuple):
             result.append(write)
             previous = version
         return result
+
+
+def _came_with_head(entry: Entry) -> bool:
+    """The recorder marks such a change only in an agent's call, and records the person's pull as a save."""
+    is_persons_save = entry.kind is EntryKind.EDIT and not entry.writer.agents
+    return entry.kind is EntryKind.HEAD_MOVE or (is_persons_save and entry.rebased)
