@@ -8,6 +8,7 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
+from synapse_git.changes.turns import changed_databases
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
@@ -49,7 +50,11 @@ class ChosenTurns:
         in_span = work.store.entries_naming(self.agent, self.start, self.end)
         self.entries = [stored for stored in in_span if self.turn_at(stored.entry.at) in self.writers]
         self._repairs = _repairs(self.agent, self.entries)
-        self._included = {stored.id for stored in self.entries if self._is_by_agent(stored)}
+        self._included: set[int] = set()
+        for stored in filter(self._is_by_agent, self.entries):
+            # An ignored database stays, and an earlier log beside it would corrupt it.
+            if not changed_databases.is_sidecar(work.store, stored.worktree, stored.path):
+                self._included.add(stored.id)
 
     def includes(self, stored: Stored | None) -> bool:
         return stored is not None and stored.id in self._included

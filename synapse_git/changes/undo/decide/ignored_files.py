@@ -6,6 +6,7 @@ import os
 from collections.abc import Collection
 from dataclasses import replace
 
+from synapse_git.changes.turns import changed_databases
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import Span, Step, load
@@ -62,7 +63,27 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
         else:
             detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
             left.append(Left(path, "failed", detail=detail))
+    handled = {*steps, *(place.path for place in left)}
+    updated = _with_databases(work, chosen, pathspecs, updated, handled)
     return replace(draft, steps=steps, earlier=spans, left=left, ignored=updated)
+
+
+def _with_databases(
+    work: Work, chosen: ChosenTurns, pathspecs: Collection[str], updated: list[Updated], handled: Collection[str]
+) -> list[Updated]:
+    """Add or replace the row of each changed database that is not ``handled``. Its way back depends on its log too."""
+    own = []
+    for stored in chosen.entries:
+        if stored.worktree == work.worktree and stored.entry.writer.may_be(chosen.agent):
+            own.append(stored)
+    changed = changed_databases.among(work.store, own)
+    rows = [file for file in updated if file.path not in changed]
+    for path, changes in changed.items():
+        if path in handled or not matches(path, pathspecs):
+            continue
+        if way := changed_databases.way_back(work.store, path, changes, chosen.start):
+            rows.append(Updated(path, way.at, way.is_outdated))
+    return sorted(rows, key=lambda file: file.path)
 
 
 def _is_back(stored: Stored, history: list[Stored]) -> bool:

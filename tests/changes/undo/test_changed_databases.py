@@ -1,0 +1,116 @@
+"""A turn names the ignored database that it changed, and its undo gives the way back."""
+
+import re
+import shlex
+import sqlite3
+import sys
+from contextlib import closing
+
+import pytest
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines.writers import Cause, Writer
+from synapse_git.history.recovery.moments import exact_moment
+from tests.changes.recorded import Recorded
+from tests.history.recovery.test_databases import CONNECT, rows, sql
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+def by_script(repo, script, *, killed=False):
+    repo.box.done(sys.executable, "-c", CONNECT + ("os._exit(0)" if killed else "c.close()"), script)
+    repo.with_recorder(lambda recorder: recorder.record(None, lambda _: Cause(Writer(("ana",), "probably"))))
+
+
+def named(repo):
+    turn = repo.box.synapse("turns", "--json").json()["turns"][-1]
+    return [file["path"] for file in turn["ignored"]]
+
+
+def filled(box, *, mode="wal", killed=False, padding=0, ignored="dev.db*"):
+    repo = Recorded(box, {".gitignore": ignored})
+    sql(repo, "you", f"pragma journal_mode={mode}; create table t(x); create table pad as select zeroblob({padding})")
+    sql(repo, "you", "insert into t values(1)")
+    sql(repo, "you", "insert into t values(2)", killed=killed)
+    return repo
+
+
+@pytest.mark.parametrize(
+    ("mode", "log_before", "log_after", "ignored"),
+    [
+        ("delete", False, False, "*.db"),
+        ("wal", False, True, "dev.db*"),
+        ("wal", True, True, "dev.db*"),
+        ("wal", True, False, "dev.db*"),
+        ("wal", True, True, "*.db"),
+        ("wal", True, False, "*.db"),
+    ],
+)
+def test_the_way_back_gives_the_rows_from_before_the_turn(box, mode, log_before, log_after, ignored):
+    repo = filled(box, mode=mode, killed=log_before, ignored=ignored)
+    repo.begin_turn("ana")
+    by_script(repo, "delete from t", killed=log_after)
+    by_script(repo, "insert into t values(9)", killed=log_after)
+    assert named(repo) == ["dev.db"]
+    outcome = repo.undo("ana", last=True)
+    (database,) = outcome.ignored
+    assert not (outcome.done or outcome.left or database.outdated) and rows(repo) == [9]
+    for _ in range(2):  # pasting it again must not go further back
+        box.synapse("recover", "dev.db", "--at", exact_moment(database.at))
+        assert rows(repo) == [1, 2]
+    assert not repo.undo("ana", last=True).ignored
+
+
+def test_the_printed_command_works_after_a_turn_beside_a_running_server(box):
+    repo = filled(box)
+    repo.synapse("install")
+    agent = SimulatedAgent.started(box, repo.root)
+    with closing(sqlite3.connect(repo.root / "dev.db", isolation_level=None)) as server:
+        agent.event("UserPromptSubmit", prompt="check")
+        server.execute("insert into t values(3)")
+        agent.run_script(shlex.join([sys.executable, "-c", CONNECT, "delete from t"]))
+        agent.event("Stop")
+        assert named(repo) == ["dev.db"]
+        command = re.search("synapse-git recover .*", box.synapse("undo", "--last").text)[0]
+    box.done("sh", "-c", command)
+    assert rows(repo) == [1, 2, 3]
+
+
+def test_a_database_that_is_only_sampled_is_named(box):
+    repo = filled(box, mode="delete", padding=100_000)
+    for value in range(3, 14):
+        sql(repo, "you", f"insert into t values({value})")
+    repo.begin_turn("ana")
+    by_script(repo, "delete from t")
+    assert named(repo) == ["dev.db"]
+    (database,) = repo.undo("ana", last=True).ignored
+    repo.synapse("recover", "dev.db", "--at", exact_moment(database.at))
+    assert database.outdated and rows(repo) == [*range(1, 11)]
+
+
+def test_reading_is_no_change(box):
+    repo = filled(box)
+    repo.begin_turn("ana")
+    by_script(repo, "select * from t", killed=True)
+    assert named(repo) == []
+
+
+def test_a_database_over_the_limit_is_named_without_a_copy(box):
+    repo = filled(box, padding=HISTORY_MAX_FILE_BYTES)
+    repo.begin_turn("ana")
+    by_script(repo, "delete from t")
+    assert named(repo) == ["dev.db"]
+    assert [(file.path, file.at) for file in repo.undo("ana", last=True).ignored] == [("dev.db", 0)]
+    assert box.synapse("recover", "--json").json()["lost"] == []
+
+
+@pytest.mark.parametrize("in_log", [False, True])
+def test_a_copy_that_is_older_than_the_turn_is_marked(box, in_log):
+    repo = filled(box, killed=in_log)
+    grow = f"insert into pad values(zeroblob({HISTORY_MAX_FILE_BYTES}))"
+    sql(repo, "you", f"pragma wal_autocheckpoint=0; insert into t values(3); {grow}", killed=in_log)
+    repo.begin_turn("ana")
+    by_script(repo, "pragma wal_autocheckpoint=0; delete from t", killed=in_log)
+    (database,) = repo.undo("ana", last=True).ignored
+    assert database.outdated
+    repo.synapse("recover", "dev.db", "--at", exact_moment(database.at))
+    assert rows(repo) == [1, 2]
