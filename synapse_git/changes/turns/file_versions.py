@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
+from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.put_aside import PutAside
 from synapse_git.changes.work import separation
@@ -115,6 +116,9 @@ class FileVersions:
         waiting = {version for version in waiting if self._content(version) is not None}
         while waiting:
             batch = {version.path: version for version in waiting}
+            for path in list(batch):  # an index cannot have both a file and a directory of one name
+                if any(above in batch for above in repo_paths.upwards(path.rpartition("/")[0])):
+                    del batch[path]
             entries = {path: TreeEntry(version.mode, version.blob) for path, version in batch.items()}
             blobs = worktree_files.checked_out(self._tree, entries)
             self._loaded |= {batch[path]: blob for path, blob in blobs.items()}
@@ -188,11 +192,12 @@ class Write(NamedTuple):
     moved: Move = ""
 
 
-def without_detours(first: Blob, writes: Iterable[Write]) -> list[Write]:
+def without_detours(first: Blob, writes: Iterable[Write], chosen: Writers = NOBODY) -> list[Write]:
     """The writes that have led to the last content.
 
     A content that returns, as after `undo` and `recover` or a stash, is the work of those who first wrote it. But an
-    agent that writes again what the person has taken out is its writer.
+    agent that writes again what the person has taken out is its writer. And if one of ``chosen`` discards another
+    writer's work, both writes stay, so that its undo brings that work back.
     """
     leading_to: dict[Blob, list[Write]] = {first: []}
     chain: list[Write] = []
@@ -202,11 +207,24 @@ def without_detours(first: Blob, writes: Iterable[Write]) -> list[Write]:
         is_stashed = write.moved == "stash" or (is_stashed and write.moved != "pop" and not _is_typed(write))
         earlier = leading_to.get(write.result) if write.result and not is_stashed else None
         is_redone = follows_person and _is_typed(write) and earlier != chain[: len(earlier or ())]
-        chain = [*chain, write] if earlier is None or is_redone else earlier
+        if earlier is None or is_redone or _discards_work(first, chain[len(earlier) :], write, chosen):
+            chain = [*chain, write]
+        else:
+            chain = earlier
         if write.result and not is_stashed:
             leading_to[write.result] = chain
         follows_person = not write.writer.agents
     return chain
+
+
+def _discards_work(first: Blob, detour: Sequence[Write], write: Write, chosen: Writers) -> bool:
+    """Does ``write`` take back others' edits in ``detour``, which had left the lines since ``first`` alone?"""
+    if write.writer not in chosen or write.undoes:
+        return False
+    if all(other.writer in chosen or other.undoes or other.writer.how == "git" for other in detour):
+        return False
+    added = set(_text_of(write.result) or ()).difference(_text_of(first) or ())
+    return added.issubset(_text_of(detour[-1].result) or ())
 
 
 def _is_typed(write: Write) -> bool:

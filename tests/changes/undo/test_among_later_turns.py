@@ -23,7 +23,7 @@ class Session:
         else:
             self.repo.write("ana", path, new)
         if self.commits:
-            self.repo.run("ana", "git add -A; git commit -qm turn")
+            self.repo.run("ana", "git add -A; git commit -q --allow-empty -m turn")
 
     def undo(self, *turns, **options):
         return self.repo.undo("ana", turns=turns, committed=self.commits, **options)
@@ -152,3 +152,11 @@ def test_walking_back_through_renames_and_commits_gives_each_earlier_snapshot(bo
         outcome = repo.undo("ana", turn=len(snapshots), committed=True)
         assert not outcome.left, (outcome.turns, outcome.left)
         assert repo.picture() == snapshots.pop(), outcome.turns
+
+
+def test_your_line_between_two_turns_comes_back_if_the_second_deleted_it(session):
+    session.turn("f", "line 2", "changed")
+    session.repo.edit("you", "f", "line 9\n", "line 9\nmine\n")
+    session.turn("f", "mine\n", "")
+    assert not session.undo(1, 2).left
+    assert session.repo.read("f") == numbered().replace("line 9\n", "line 9\nmine\n")

@@ -195,3 +195,15 @@ def test_a_committed_rename_of_an_untracked_file_is_not_half_undone(box):
     repo.run("ana", "git add final; git commit -qm turn")
     assert [place.why for place in repo.undo("ana", turn=1).left] == ["committed"]
     assert not repo.git("status", "--porcelain")
+
+
+def test_a_directory_comes_back_that_the_turn_replaced_by_a_file(box):
+    repo = committed_turn(box, "rm -r d; mv f d", {"f": numbered(), "d/inner": "inner\n"})
+    assert not undo(repo).left
+    assert (repo.read("f"), repo.read("d/inner")) == (numbered(), "inner\n")
+
+
+def test_the_rename_of_a_file_that_was_deleted_since_is_refused(box):
+    repo = committed_turn(box, "mv f g")
+    repo.run("you", "rm g")
+    assert [(place.path, place.why) for place in undo(repo).left] == [("g", "built_on")]

@@ -149,8 +149,10 @@ class TurnFile:
             merged = by_merge.reverted(self._work.tree, first, writes, turns.writers, is_text=lines is not None)
             if merged == part.now and part.paths.result == self._path:
                 return part  # a later commit has reverted the changes
-            if merged and not (lines is not None and merged.mode and part.now.mode):
-                return replace(part, earlier=Earlier(merged))  # no lines have to be divided, as for a new mode
+            if merged and (merged.mode or part.now.mode):
+                is_one_piece = lines is None or not merged.mode or not part.now.mode
+                if is_one_piece:  # the later changes are only of its name or mode, or the turns' are
+                    return replace(part, earlier=Earlier(merged))
         elif self._spares_commits and lines is not None:
             replayed, lines = lines, self._uncommitted.lines(lines)
             if lines is not None and self._uncommitted.is_all(replayed, lines):
@@ -308,6 +310,8 @@ class TurnFile:
         turns = self._turns
         if self._is_committed and any(map(self._work.is_hidden, self._lineage.paths)):
             return Left(self._path, "failed", detail=_HIDDEN)
+        if self._is_committed and not self._lineage.changes[0].before.mode:
+            return None  # the turns created the file, so it needs no earlier name
         renamers = NOBODY
         for rename in dropwhile(lambda rename: not turns.includes(rename.stored), self._lineage.lasting_renames):
             renamers |= {turns.writer_of(rename.stored) if rename.stored else LATER}

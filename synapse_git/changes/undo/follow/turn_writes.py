@@ -41,7 +41,7 @@ class TurnWrites(NamedTuple):
             # A later version that was not kept is no obstacle, since the next one has its changes too.
             writes = [write for write in writes if write.result or write.writer in self.turns.writers]
             writes = self._without_absences(first, writes)
-        writes = file_versions.without_detours(first, writes)
+        writes = file_versions.without_detours(first, writes, self.turns.writers)
         return amendments.take_along(first, writes, self.turns.writers, by_hooks, with_corrections=with_corrections)
 
     def _write(self, change: Change) -> Write:
