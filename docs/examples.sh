@@ -5,6 +5,7 @@
 #   prompt AGENT TEXT        begin a turn
 #   edit AGENT FILE OLD NEW  replace text within a line
 #   run AGENT COMMAND        run a shell command
+#   answer AGENT             end the turn
 #   finish AGENT             end its session
 #
 # Like Claude Code, each calls the hook, acts unless the hook objects, and calls it again. They print the hook's answer.
@@ -26,6 +27,8 @@ edit() {
 }
 
 run() { _tool "$1" Bash "\"command\": $(_json "$2")" sh -c "$2"; }
+
+answer() { _hook Stop "$1" '"stop_hook_active": false'; }
 
 finish() { _hook SessionEnd "$1" '"reason": "other"'; }
 

@@ -85,11 +85,13 @@ def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
 
 def describe(done: Activity, reader: Reader) -> str:
     """Say what was done, as the rest of a sentence that begins with the actor."""
-    if done.action is Action.RECOVERY:
+    if done.action is Action.RECOVERY and not done.writer:
         return f"recovered {done.files}"
     what = f"{reader.whose(done.writer)} {done.part or 'changes'} in {done.files}"
     if done.action is Action.UNDO:
         return f"undid {what}"
+    if done.action is Action.RECOVERY:
+        return f"redid {what}"
     if done.to == (done.actor or YOU):
         return f"adopted {what}"
     return f"gave {what} to {reader.name(done.to)}"

@@ -26,7 +26,7 @@ def play(box):
     printed = box.done("bash", "-ec", _WORK, checkout.ROOT / "docs/examples.sh", env={"TMPDIR": str(box.home)})
     shop = Path(printed.splitlines()[0])
     lines = []
-    for command in ("grep def shop.py", "synapse-git undo --last", "grep def shop.py"):
+    for command in ("grep def shop.py", "synapse-git undo", "grep def shop.py"):
         lines.append(f"\x1b[1m$ {command}")
         for line in box.done(*command.split(), cwd=shop).splitlines():
             lines.append(f"{line:28}{_REMARKS.get(line, '')}".rstrip())

@@ -115,6 +115,7 @@ HOST_ROUTES: tuple[tuple[str, str, Callable[[Host, Services, Request], Awaitable
     ("GET", "/v2/history", worktrees.history),
     ("GET", "/v2/conflicts", conflicts.predicted),
     ("POST", "/v2/undo", undo.ask),
+    ("POST", "/v2/redo", undo.redo),
     ("POST", "/v2/adopt", adopt.ask),
     ("POST", "/v2/split", split.ask),
     ("POST", "/v2/web", web_page.web),

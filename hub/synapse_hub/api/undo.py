@@ -1,8 +1,9 @@
-"""The route of `undo`."""
+"""The routes of `undo` and `redo`."""
 
 from __future__ import annotations
 
 import os
+from typing import Any
 
 import msgspec
 from starlette.requests import Request
@@ -12,6 +13,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.undo import request as undo_request
+from synapse_git.changes.undo_key.redo_request import RedoRequest
 from synapse_git.changes.work.checkout_work import matches
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
@@ -45,6 +47,17 @@ class UndoBody(Body, frozen=True, kw_only=True):
     changes: tuple[str, ...] = ()
     list_changes: bool = False
     committed: bool = False
+    turns: tuple[int, ...] = ()
+    with_corrections: bool = False
+
+
+class RedoBody(Body, frozen=True, kw_only=True):
+    """``id``: of the undo. The others are as in `UndoBody`."""
+
+    root: WirePath
+    id: str
+    agent: str = ""
+    dry_run: bool = False
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
@@ -53,15 +66,8 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     A dry run adds `patch`.
     """
     body = await requests.read(request, UndoBody)
-    root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(body.root)))
-    if not os.path.isabs(root) or "\0" in root or not body.writer:
-        raise Rejected("INVALID_REQUEST", "root must be an absolute path, and writer a name")
-    if body.agent and body.with_doubtful:
-        raise Rejected("NOT_OWNER", "a doubtful change may be the user's edit, so only the user may undo it")
-    if min(body.turn, body.since) < 0 or sum(map(bool, (body.last, body.turn, body.since))) > 1:
-        raise Rejected("INVALID_REQUEST", "give at most one of last, turn and since. Turns are numbered from 1")
-    if body.committed and not (body.last or body.turn or body.since):
-        raise Rejected("INVALID_REQUEST", "committed needs one of last, turn and since")
+    root = _root(body.root)
+    _check_choice(body)
     paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
     ranges = []
     for lines in body.lines:
@@ -84,6 +90,8 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         changes=body.changes,
         lists_changes=body.list_changes,
         committed=body.committed,
+        turns=sorted(set(body.turns)),
+        with_corrections=body.with_corrections,
     )
     try:
         outcome = await in_own_thread(host.undoing.undo, root, asked)
@@ -103,11 +111,57 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         document["changes"] = [*map(_row, outcome.changes)]
     if outcome.unchecked:
         document["unchecked"] = repo_paths.paths_to_wire(outcome.unchecked)
+    if outcome.forced:
+        document["forced"] = [*map(_row, outcome.forced)]
+    if outcome.unparsable:
+        document["unparsable"] = repo_paths.paths_to_wire(outcome.unparsable)
+    if outcome.corrections:
+        document["corrections"] = [_with_wire_path(lines._asdict()) for lines in outcome.corrections]
     if outcome.preview:
         document["patch"] = repo_paths.to_wire(repo_paths.from_bytes(outcome.preview.patch))
     return responses.document(document, services.hub.state.seq, services.hub.now())
 
 
+async def redo(host: Host, services: Services, request: Request) -> Response:
+    """``POST /v2/redo``: `{redone, blocked, first}`. A dry run adds `patch`."""
+    body = await requests.read(request, RedoBody)
+    root, asked = _root(body.root), RedoRequest(body.id, body.agent, body.dry_run)
+    try:
+        redone = await in_own_thread(host.undoing.redo, root, asked)
+    except SynapseError as error:
+        raise Rejected("INVALID_REQUEST", str(error)) from error
+    document: dict[str, object] = {
+        "redone": repo_paths.paths_to_wire(redone.paths),
+        "blocked": [_with_wire_path(file._asdict()) for file in redone.blocked],
+        "first": redone.first or None,
+    }
+    if body.dry_run:
+        document["patch"] = repo_paths.to_wire(repo_paths.from_bytes(redone.patch))
+    return responses.document(document, services.hub.state.seq, services.hub.now())
+
+
+def _root(given: WirePath) -> str:
+    root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(given)))
+    if not os.path.isabs(root) or "\0" in root:
+        raise Rejected("INVALID_REQUEST", "root must be an absolute path")
+    return root
+
+
+def _check_choice(body: UndoBody) -> None:
+    if not body.writer:
+        raise Rejected("INVALID_REQUEST", "writer must be a name")
+    if body.agent and (body.with_doubtful or body.with_corrections):
+        raise Rejected("NOT_OWNER", "only the user may undo what may be their edit")
+    choices = sum(map(bool, (body.last, body.turn, body.turns, body.since)))
+    if choices > 1 or min(body.turn, body.since) < 0 or min(body.turns, default=1) < 1:
+        raise Rejected("INVALID_REQUEST", "give at most one of last, turn, turns and since. Turns are numbered from 1")
+    if (body.committed or body.with_corrections) and not choices:
+        raise Rejected("INVALID_REQUEST", "committed and with_corrections need one of last, turn, turns and since")
+
+
 def _row(about_file: msgspec.Struct) -> dict[str, object]:
-    fields = msgspec.structs.asdict(about_file)
+    return _with_wire_path(msgspec.structs.asdict(about_file))
+
+
+def _with_wire_path(fields: dict[str, Any]) -> dict[str, object]:
     return fields | {"path": repo_paths.to_wire(fields["path"])}

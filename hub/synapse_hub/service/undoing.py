@@ -1,10 +1,11 @@
-"""Carry out `undo` in the hub, which records the checkout and so has to hold its lock meanwhile."""
+"""Carry out `undo` and `redo` in the hub, which records the checkout and so has to hold its lock meanwhile."""
 
 from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from typing import NamedTuple
 
@@ -12,7 +13,12 @@ from synapse_git.agents import later_sessions
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo_key import reasons, redoing, standing_undos
+from synapse_git.changes.undo_key.redo_request import Redone, RedoRequest
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.recording.recorder import CauseOf, Change, Recorder
 from synapse_git.history.storage import activity
+from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.watch.histories import Histories
@@ -23,6 +29,7 @@ class Undoing(NamedTuple):
 
     ``check_claims``: raises `Rejected` unless the agent may edit those files.
     ``check_removal``: the same, unless it may remove the person's lines from them.
+    ``after_redo``: is told of the changes that a redo has recorded.
     """
 
     histories: Histories
@@ -30,55 +37,82 @@ class Undoing(NamedTuple):
     after: Callable[[Checkout, Request, Outcome, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
     check_removal: Callable[[str, Sequence[str]], None]
+    after_redo: Callable[[Checkout, Sequence[Change]], None]
 
-    def undo(self, root: str, request: Request) -> Outcome:
-        """Not for the event loop. Raises: Rejected, SynapseError."""
+    def undo(self, root: str, request: Request, check: Callable[[Work], None] | None = None) -> Outcome:
+        """Not for the event loop. Raises: Rejected, SynapseError.
+
+        ``check``: sees the checkout as the undo will, and stops it by raising.
+        """
         here, began = self.checkout_at(root), time.time()
-        if request.actor and not later_sessions.may_act_for(request.actor, request.writer, here.outer.root, os.environ):
-            raise Rejected("NOT_OWNER", "an agent may undo only its own changes, and those of an earlier session")
+        _check_owner(here, request.actor, request.writer)
         if request.actor and request.committed and not (request.dry_run or request.lists_changes):
-            planned = _undo_in(self.histories, here, request._replace(dry_run=True))
+            with self._recording(here, "undo") as (recorder, cause_of):
+                planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
             self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
         require_yes = partial(self.check_removal, request.actor) if request.actor else None
-        outcome = _undo_in(self.histories, here, request, require_yes)
+        with self._recording(here, "undo") as (recorder, cause_of):
+            if check:
+                check(Work.of(recorder))
+            outcome = undo.undo(recorder, request, cause_of, require_yes)
+        if outcome.done:
+            _log_undo(recorder.store, request, outcome)
         self.after(here, request, outcome, began)
         return outcome
 
+    def redo(self, root: str, request: RedoRequest) -> Redone:
+        """Not for the event loop. Raises: Rejected, SynapseError."""
+        here = self.checkout_at(root)
+        with self._recording(here, "redo") as (recorder, _):
+            standing = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)
+        _check_owner(here, request.actor, standing.writer)
+        if request.actor and not request.dry_run:  # it may ask the owner of a team's project, so no lock is held
+            self.check_claims(request.actor, here, standing.paths)
+        with self._recording(here, "redo") as (recorder, cause_of):
+            redone, changes = redoing.redo(recorder, request, cause_of)
+        if changes:
+            action, part = activity.Action.RECOVERY, _turns_in_words(standing.turns)
+            activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)
+            self.after_redo(here, changes)
+        return redone
 
-def _undo_in(
-    histories: Histories, here: Checkout, request: Request, require_yes: undo.RequireYes | None = None
-) -> Outcome:
-    if not here.outer.installed():
-        raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
-    history = histories.of(here)
-    watched = history.checkout(here)
-    with watched.lock:
-        watched.sync(thorough=True)
-        watched.check_stamps()
-        try:
-            outcome = undo.undo(watched.recorder, request, partial(history.cause_of, watched), require_yes)
-        except OSError as error:
-            raise CheckoutError(f"the undo has failed: {error}") from error
-        finally:
-            watched.version += 1
-            watched.wake()
-    if paths := [file.path for file in outcome.done]:
-        part = _turns_in_words(outcome.turns)
-        has_rest = any(place.why != "doubtful" for place in outcome.left)
-        whole_turns = () if request.pathspecs or outcome.changes or has_rest else tuple(outcome.turns)
-        activity.record(
-            history.store,
-            activity.Action.UNDO,
-            request.actor,
-            paths,
-            writer=request.writer,
-            part=part,
-            whole_turns=whole_turns,
-        )
-    return outcome
+    @contextmanager
+    def _recording(self, here: Checkout, action: str) -> Iterator[tuple[Recorder, CauseOf]]:
+        """Lock the checkout, and bring its record up to date."""
+        if not here.outer.installed():
+            raise CheckoutError(f"{here.root} has no guard. Install it: synapse-git install")
+        history = self.histories.of(here)
+        watched = history.checkout(here)
+        with watched.lock:
+            watched.sync(thorough=True)
+            watched.check_stamps()
+            try:
+                yield watched.recorder, partial(history.cause_of, watched)
+            except OSError as error:
+                raise CheckoutError(f"the {action} has failed: {error}") from error
+            finally:
+                watched.version += 1
+                watched.wake()
+
+
+def _check_owner(here: Checkout, actor: str, writer: str) -> None:
+    if actor and not later_sessions.may_act_for(actor, writer, here.outer.root, os.environ):
+        raise Rejected("NOT_OWNER", "an agent may undo or redo only its own changes, and those of an earlier session")
+
+
+def _log_undo(store: Store, request: Request, outcome: Outcome) -> None:
+    has_rest = any(place.why != "doubtful" for place in outcome.left)
+    whole_turns = () if request.pathspecs or outcome.changes or has_rest else tuple(outcome.turns)
+    activity.record(
+        store,
+        activity.Action.UNDO,
+        request.actor,
+        [file.path for file in outcome.done],
+        writer=request.writer,
+        part=_turns_in_words(outcome.turns),
+        whole_turns=whole_turns,
+    )
 
 
 def _turns_in_words(numbers: Sequence[int]) -> str:
-    if len(numbers) > 1:
-        return f"turns {min(numbers)} to {max(numbers)}"
-    return f"turn {numbers[0]}" if numbers else ""
+    return reasons.numbered(numbers) if numbers else ""

@@ -120,7 +120,7 @@ def is_by(agent: str, entry: Entry) -> bool:
     """Is it the work of ``agent`` or its subagents, for certain? An undo, and what Git moved, is nobody's."""
     writer = entry.author
     is_own = bool(writer.agents) and not writer.is_doubtful and all(is_called(name, agent) for name in writer.agents)
-    return is_own and writer.how != "git" and not entry.undone and entry.reason not in LOST_IN_GIT
+    return is_own and writer.how != "git" and not entry.is_by_key and entry.reason not in LOST_IN_GIT
 
 
 def entries_of(store: Store, agent: str, start: float, end: float) -> list[Stored]:
@@ -201,7 +201,7 @@ class TurnReview:
             for stored in self._store.entries_naming(agent, turn.start, turn.end):
                 root, entry = self._roots.get(stored.worktree), stored.entry
                 may_be_own = any(is_called(name, agent) for name in entry.writer.agents)
-                if root and may_be_own and not entry.undone and (wanted is None or wanted(root, stored.path)):
+                if root and may_be_own and not entry.is_by_key and (wanted is None or wanted(root, stored.path)):
                     by_root[root][turn].append(stored)
         parts = defaultdict[Turn, list[TurnPart]](list)
         for root in sorted(by_root, key=lambda root: (root != self._tree.root, root)):

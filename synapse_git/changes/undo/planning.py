@@ -25,7 +25,7 @@ from synapse_git.changes.undo.request import (
     Left,
     Request,
 )
-from synapse_git.changes.work.checkout_work import Work, names_of
+from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo import refs
 
 _MAX_SEARCHED_TURNS = 20
@@ -103,25 +103,3 @@ def earlier_turn(work: Work, request: Request, turns: ChosenTurns) -> int:
         if not plan(work, Request(request.writer, pathspecs=request.pathspecs, turn=turn.number)).is_empty:
             return turn.number
     return 0
-
-
-def newest_first(work: Work, writers: Sequence[str], path: str) -> list[str]:
-    """``writers`` in the order in which they can be undone: the one that wrote ``path`` last comes first."""
-    last_writes: dict[str, float] = {}
-    for stored in work.store.entries_of(work.worktree, path):
-        for name in names_of([stored.entry.writer]):
-            last_writes.setdefault(name, stored.entry.at)
-    return sorted(writers, key=lambda name: -last_writes.get(name, 0.0))
-
-
-def newest_of_circle(work: Work, writer: str, builders: Sequence[str], path: str) -> str:
-    """Where ``builders`` cannot be undone before ``writer`` either, the agent that wrote ``path`` last. Otherwise ''.
-
-    Raises: CheckoutError.
-    """
-    obstacles = (obstacle for name in builders for obstacle in plan(work, Request(name)).obstacles)
-    if not any(writer in obstacle.writers for obstacle in obstacles):
-        return ""
-    written = (stored.entry for stored in work.store.entries_of(work.worktree, path) if not stored.entry.undone)
-    newest = next(written, None)
-    return names_of([newest.writer])[0] if newest and len(newest.writer.agents) == 1 else ""

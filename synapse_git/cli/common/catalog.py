@@ -36,7 +36,8 @@ SECTIONS = {
     "Keep or undo": {
         "comment": Listing("review.comment", "Send a comment on a line to the agent that wrote it."),
         "commit": Listing("review.commit", "Commit one writer's changes, and leave the rest uncommitted."),
-        "undo": Listing("review.undo", "Take back one writer's changes, and keep the rest."),
+        "undo": Listing("review.undo", "Take back an agent's last turn, and keep your own edits."),
+        "redo": Listing("review.redo", "Bring back what `undo` took out."),
         "recover": Listing("review.recover", "Restore lost uncommitted work."),
         "adopt": Listing("review.adopt", "Reassign uncommitted lines to yourself or another writer."),
         "allow": Listing("review.allow", "Approve an agent's blocked command, once."),

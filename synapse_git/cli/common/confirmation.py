@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import termios
+from collections.abc import Sequence
 
 from synapse_git.cli.common import output
 
@@ -16,11 +17,19 @@ def is_interactive() -> bool:
 
 def confirm(question: str) -> bool:
     """Anything but a yes is a no, also the end of input."""
+    return choose(question, ("yes",)) == "y"
+
+
+def choose(question: str, answers: Sequence[str]) -> str:
+    """The first letter of the one of ``answers`` that was typed, in full or as that letter. '' stands for no."""
     output.flush()
     termios.tcflush(sys.stdin, termios.TCIFLUSH)  # what was typed ahead is no answer
-    sys.stderr.write(f"{question} [y/N] ")
+    sys.stderr.write(f"{question} [{'/'.join(word[0] for word in answers)}/N] ")
     sys.stderr.flush()
     answer = sys.stdin.readline()
     if not answer:
         output.message("")
-    return answer.strip().lower() in ("y", "yes")
+    for word in answers:
+        if answer.strip().lower() in (word, word[0]):
+            return word[0]
+    return ""

@@ -32,6 +32,8 @@ from synapse_git.repo.git_objects import GitObjects
 
 # The hub may have to scan a large checkout.
 SYNC_PATIENCE_S = 60.0
+# In click's `meta`: how many of a `WriterCommand`'s paths were typed before ``--``.
+OPERANDS_BEFORE_DASHES = "operands before dashes"
 _MAX_WORKTREES = 5
 _MAGIC = {"/": "top", "!": "exclude", "^": "exclude"}
 
@@ -42,6 +44,7 @@ class WriterCommand(Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         end = args.index("--") if "--" in args else len(args)
         rest = super().parse_args(ctx, args[:end])
+        ctx.meta[OPERANDS_BEFORE_DASHES] = len(ctx.params.get("paths") or ())
         ctx.params["paths"] = (*(ctx.params.get("paths") or ()), *args[end + 1 :])
         return rest
 
@@ -146,6 +149,13 @@ def check_own(context: Context, work: Work, writer: str, typed: CommandLine, own
     )
 
 
+def check_outside_sandbox(context: Context, work: Work, typed: CommandLine) -> None:
+    """The hub writes no files for a sandbox. Raises: CheckoutError."""
+    if not work.store.writable:
+        fix = f"{texts.OUTSIDE_SANDBOX}. Or ask the user to run: {for_user(context, work, typed)}"
+        raise CheckoutError(f"{typed.words[0]} cannot be used from a sandbox. {fix}")
+
+
 def for_user(context: Context, work: Work, typed: CommandLine) -> CommandLine:
     """An agent's command as the user can type it, in any directory."""
     return for_worktree(context, work, typed, work.tree.root)._replace(directory=work.tree.root)
@@ -190,7 +200,12 @@ def _from_current_directory(full: str) -> str:
 
 def for_files(context: Context, work: Work, words: Sequence[str], paths: Iterable[str]) -> CommandLine:
     """The command ``words`` for exactly these files of ``work``, to be typed in the caller's directory."""
-    specs = exact_pathspecs(work, paths)
+    return for_pathspecs(context, work, words, exact_pathspecs(work, paths))
+
+
+def for_pathspecs(context: Context, work: Work, words: Sequence[str], specs: Sequence[str]) -> CommandLine:
+    """As `for_files`, for patterns that are relative to the root."""
+    specs = [spec or "." for spec in specs]
     directory = ""
     if context.directory_option or is_elsewhere(context, work):
         directory = _from_current_directory(work.tree.root)

@@ -49,6 +49,8 @@ class Actions:
             "c": self._commit,
             "u": self._undo,
             "U": self._undo_since,
+            "z": self._step_back,
+            "Z": self._redo,
             "L": self._land,
         }
         self._on_agent = {"s": self._send, "r": self._release}
@@ -143,7 +145,7 @@ class Actions:
         if part.name == NEW:
             return "Select one of the turns: press Tab, then the arrows"
         if part.is_turn:
-            return self._confirm_and_undo(row, [*_turn("--turn", part), *paths], f"turn {part.name}")
+            return self._confirm_and_undo(row, [part.name, *paths], f"turn {part.name}")
         return self._confirm_and_undo(row, paths, "these changes")
 
     def _means_one_change(self, spot: Spot, part: Part, selected: Selected) -> bool:
@@ -161,7 +163,7 @@ class Actions:
         return answer == "c"
 
     def _undo_change(self, row: Row, part: Part, spot: Spot) -> str:
-        file, words = spot.file, _turn("--turn", part)
+        file, words = spot.file, [part.name] if part.is_turn else []
         if part.name == NEW and part.turns:
             words = ["--since", str(min(part.turns))]
         path, shown = os.fsdecode(repo_paths.to_bytes(file.path)), repo_paths.show(file.path)
@@ -180,11 +182,36 @@ class Actions:
         words = [*_turn("--since", part), *_paths(selected)]
         return self._confirm_and_undo(row, words, f"turn {part.name} and all later ones")
 
-    def _confirm_and_undo(self, row: Row, words: Sequence[str], which: str, *, by_line: bool = False) -> str:
-        dry_run = ["--dry-run", row.name, *words]
+    def _step_back(self, row: Row, _: Selected) -> str:
+        """The selected agent's newest turn. On another row, the turn that bare `undo` means."""
+        agent = [row.name] if row.agent and row.agent.state else []
+        dry_run = ["undo", "--dry-run", *agent, "--step"]
+        self._dialogs.announce(_CHECKING)
+        answer = json.loads(self._commands.capture(row, *dry_run, "--json").out or "{}")
+        if not answer.get("turns"):
+            self._dialogs.report(Panel(_NOTHING_DONE, self._commands.capture(row, *dry_run).lines()))
+            return _NOTHING_DONE
+        (number,) = answer["turns"]
+        return self._confirm_and_undo(row, [str(number)], f"turn {number}", writer=answer["writer"])
+
+    def _redo(self, row: Row, _: Selected) -> str:
+        self._dialogs.announce("Redoing …")
+        self._dialogs.report(Panel("Redo", self._commands.capture(row, "redo").lines()))
+        return ""
+
+    def _confirm_and_undo(
+        self, row: Row, words: Sequence[str], which: str, *, by_line: bool = False, writer: str = ""
+    ) -> str:
+        """``writer``: if it is not the row's."""
+        words = [writer or row.name, *words]
+        dry_run = ["--dry-run", *words]
         self._dialogs.announce(_CHECKING)
         plan = self._commands.capture(row, "undo", "--json", *dry_run).out
-        planned = json.loads(plan or "{}").get("undone")
+        answer = json.loads(plan or "{}")
+        planned = answer.get("undone")
+        is_committed = any(place["why"] == "committed" for place in answer.get("left", ()))
+        if len(answer.get("turns", ())) == 1 and "--since" not in words and (answer.get("refused") or is_committed):
+            return self._commands.run_on_terminal(row, "undo", *words)  # it shows what is at stake, and asks
         if not planned:
             self._dialogs.report(Panel(_NOTHING_DONE, self._commands.capture(row, "undo", *dry_run).lines()))
             return _NOTHING_DONE
@@ -196,9 +223,9 @@ class Actions:
         if by_line and self._commands.capture(row, "undo", "--json", *dry_run).out != plan:
             return f"The file was edited meanwhile. {_NOTHING_DONE}"
         if any(file.get("guessed") for file in planned):  # the command asks about changes that may be the person's
-            return self._commands.run_on_terminal(row, "undo", row.name, *words)
+            return self._commands.run_on_terminal(row, "undo", *words)
         self._dialogs.announce("Undoing …")
-        self._dialogs.report(Panel("Undo", self._commands.capture(row, "undo", row.name, *words).lines()))
+        self._dialogs.report(Panel("Undo", self._commands.capture(row, "undo", *words).lines()))
         return ""
 
     def _land(self, row: Row, _: Selected) -> str:

@@ -10,6 +10,7 @@ from typing import Any
 import click
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, matches, names_of
 from synapse_git.cli.common import output, pager, turn_access, work_access
@@ -46,17 +47,23 @@ def diff(
     \b
       synapse-git diff --stat             # who has changed what
       synapse-git diff --new              # what is new to you, by any agent
+      synapse-git diff 3                  # what turn 3 changed
       synapse-git diff claude-1 -- src    # one agent's changes in src
       synapse-git diff claude-1 --last    # those since your last prompt
       synapse-git diff claude-1 --branch  # all that would land
     """
-    turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": turn, "--branch": branch})
     with work_access.open_work(context, up_to_date=False) as work:
         if not (last or turn):
             work_access.refresh_for_reading(context, work)
         if writer and not branch and _is_path(context, work, writer):
             paths = (writer, *paths)
             writer = None
+        elif not branch:  # a branch may have a number as its name
+            writer, numbers, paths = turn_access.split_operands(context, work, writer, paths)
+            if len(numbers) + bool(turn) > 1:
+                raise UsageError("diff shows one turn at a time. Give one number")
+            turn = numbers[0] if numbers else turn
+        turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": turn, "--branch": branch})
         if branch:
             from synapse_git.cli.review import diff_branch  # slow to load
 

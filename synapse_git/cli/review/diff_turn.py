@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from contextlib import closing
 
 from synapse_git.base import repo_paths
-from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.work import patches
@@ -16,7 +15,6 @@ from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review.other_repositories import OtherRepositories
 from synapse_git.history.lines.writers import YOU, explain_doubt
-from synapse_git.history.storage import turns
 from synapse_git.repo import guard_settings
 
 
@@ -24,7 +22,7 @@ def show_turn(
     context: Context, work: Work, agent: str | None, number: int | None, paths: Sequence[str], *, stat: bool
 ) -> None:
     """``number``: None for the last one."""
-    agent = agent or _only_agent(context, work)
+    agent = agent or turn_access.implied_agent(context, work)
     turn = turn_review.find(work.store, agent, number)
     entries = turn_review.entries_of(work.store, agent, turn.start, turn.end)
     changed = sorted({stored.path for stored in entries})
@@ -53,15 +51,6 @@ def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) ->
     if stat:
         words.append("--stat")
     return OtherRepositories.of(work.store, agent, number, words)
-
-
-def _only_agent(context: Context, work: Work) -> str:
-    if agent := work_access.acting_agent(context):
-        return agent
-    agents = sorted(turns.by_agent(work.store))
-    if len(agents) != 1:
-        raise UsageError("name the agent whose turn you mean. To see the agents' turns: synapse-git turns")
-    return agents[0]
 
 
 def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence[str]) -> bytes:

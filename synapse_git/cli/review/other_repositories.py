@@ -30,8 +30,12 @@ class OtherRepositories(NamedTuple):
         return cls(places, [*words, "--since" if and_later else "--turn"])
 
     def mention(self) -> None:
-        for place in self.places:
-            output.message(f"It also changed files in another repository. For all of those: {self._command(place)}")
+        for line in self.lines():
+            output.message(line)
+
+    def lines(self) -> list[str]:
+        commands = map(self._command, self.places)
+        return [f"It also changed files in another repository. For all of those: {command}" for command in commands]
 
     def document(self) -> dict[str, object]:
         """What to add to the JSON: nothing for a turn in one repository."""

@@ -156,7 +156,9 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, lo
             histories.record_changes()
             _record_activity(context, places, recovered)
         deleted = [(one, _still_deleted(one, recovered)) for one in places if not at and not undo]
+        left = _left_as_they_are(places, at, recovered) if at and way is not Way.BESIDE else []
     hints = [_restore_hint(place, files) for place, files in deleted if files]
+    hints += _left_hint(left)
     failed = [one for outcome in outcomes for one in outcome.failed]
     problems += [f"{repo_paths.show(one.version.path)} was not restored: {one.why}" for one in failed]
     if len(problems) > _SHOWN:
@@ -169,6 +171,7 @@ def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, lo
         "recovered": [*map(_document, recovered)],
         "missing": [_failure_document(context, one, choice) for one in failed],
         "deleted": repo_paths.paths_to_wire([path for _, files in deleted for path in files]),
+        "left": repo_paths.paths_to_wire(left),
     }
     earlier = sum(outcome.earlier for outcome in outcomes)
     context.answer(document, "\n".join([*_recovered_lines(recovered, earlier), *hints]))
@@ -241,6 +244,22 @@ def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequ
     for root, place in {place.root: place for place in places}.items():
         if paths := {one.version.path for one in recovered if one.root == root}:
             activity.record(_archive(place).store, activity.Action.RECOVERY, actor, paths)
+
+
+def _left_as_they_are(places: Sequence[Opened], at: float, recovered: Sequence[Recovered]) -> list[str]:
+    changed = set()
+    for place in places:
+        changed.update(_archive(place).changed_since(place.root, place.path, at))
+    return sorted(changed - {file.version.path for file in recovered})
+
+
+def _left_hint(left: Sequence[str]) -> list[str]:
+    if not left:
+        return []
+    return [
+        f"Changed since, and not restored: {output.listed(left, most=_SHOWN)}",
+        "  at that time they were missing, or as committed. To find the turns to undo: synapse-git turns",
+    ]
 
 
 def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:

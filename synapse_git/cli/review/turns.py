@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Sequence
 from contextlib import closing
 from itertools import pairwise
@@ -16,13 +17,14 @@ from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
 from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.cli.common import output, turn_access, work_access
-from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import activity, makers
 from synapse_git.history.storage import turns as records
 from synapse_git.history.storage.activity import Activity
 from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import guard_settings
 from synapse_git.views import happenings
 from synapse_git.views.reader import Reader
@@ -54,31 +56,35 @@ class _TurnRow(NamedTuple):
         }
 
 
-@command()
+@click.command(cls=work_access.WriterCommand)
 @click.argument("agent", required=False, type=text, shell_complete=work_access.complete_writers)
+@click.argument("paths", nargs=-1, metavar="[-- PATH[:LINES]...]", shell_complete=complete_files)
 @click.option(
     "-n", "--limit", metavar="N", type=click.IntRange(1), default=_LISTED, help="Show the last N turns. [default: 20]"
 )
 @click.option("--all", "everything", is_flag=True, help="Show all recorded turns.")
-def turns(context: Context, agent: str | None, limit: int, everything: bool) -> None:
+def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: int, everything: bool) -> None:
     """List agents' turns: each prompt and what it changed.
 
     A turn is all that an agent does between two of your prompts, with its commands and subagents, in any worktree.
 
     \b
       synapse-git turns claude-1
-      synapse-git diff claude-1 --turn 2  # see one
-      synapse-git undo claude-1 --turn 2  # undo it
+      synapse-git turns -- shop.py     # those that changed this file
+      synapse-git turns -- shop.py:30  # the one that wrote this line, committed or not
+      synapse-git diff 2               # see one
+      synapse-git undo 2               # undo it
     """
     if agent == YOU:
         whose = Reader.of(context).whose(YOU)
         raise UsageError(f"only agents have turns. To see {whose} changes: synapse-git diff you")
     show_prompts = guard_settings.read(context.checkout).policy.show_task
     with work_access.open_work(context, up_to_date=False) as work, closing(TurnReview(work.store, work.tree)) as review:
-        if agent:
-            recorded = records.of(work.store, agent)
-            if not recorded and not work_access.is_known(context, work, agent):
-                raise turn_review.no_turns(agent)
+        agent, paths = _operands(context, work, agent, paths)
+        if agent or paths:
+            recorded = records.of(work.store, agent) if agent else records.latest(work.store)[0]
+            if paths:
+                recorded = _at_places(context, work, recorded, paths)
             listed = recorded if everything else recorded[-limit:]
             more = len(recorded) - len(listed)
         else:
@@ -88,6 +94,9 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
     if context.json:
         documents = [row.document(show_prompt=show_prompts) for row in rows]
         output.structure({"turns": documents, "earlier": more})
+        return
+    if paths and not summaries:
+        output.result(f"No turn on record has changed {texts.few([*map(texts.said, paths)])}.")
         return
     if not summaries:
         output.result(f"No turn{f' of {texts.said(agent)}' if agent else ''} is on record in this repository.")
@@ -99,6 +108,35 @@ def turns(context: Context, agent: str | None, limit: int, everything: bool) -> 
         output.result("* The history may have dropped some of this turn's changes.")
     if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
         output.message(f"To see one: {turn_access.typed('diff', agent or last.agent, last.number)}")
+
+
+def _operands(
+    context: Context, work: Work, agent: str | None, paths: tuple[str, ...]
+) -> tuple[str | None, tuple[str, ...]]:
+    """``--`` may be left out before a file that exists, and may stand before an agent. Raises: UsageError."""
+    if not agent and len(paths) == 1 and records.of(work.store, paths[0]) and not _exists(context, paths[0]):
+        return paths[0], ()
+    if not agent or records.of(work.store, agent) or work_access.is_known(context, work, agent):
+        return agent, paths
+    if _exists(context, agent):
+        return None, (agent, *paths)
+    raise turn_review.no_turns(agent)
+
+
+def _exists(context: Context, place: str) -> bool:
+    names = filter(None, (place, place.rpartition(":")[0]))
+    return any(os.path.lexists(os.path.join(context.directory, name)) for name in names)
+
+
+def _at_places(context: Context, work: Work, recorded: Sequence[Turn], paths: Sequence[str]) -> list[Turn]:
+    from synapse_git.changes.undo_key import place_turns  # slow to load
+    from synapse_git.cli.review import undo_ranges
+
+    work_access.refresh_for_reading(context, work)
+    there, pathspecs, ranges = undo_ranges.parse_for_turns(context, work, paths, recorded)
+    if ranges and there is not work:
+        output.message(f"In the worktree {work_access.typed_path(there.tree.root)}:")
+    return place_turns.find(there, recorded, pathspecs, ranges)
 
 
 def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> list[_TurnRow]:
@@ -164,7 +202,7 @@ def _time(row: _TurnRow) -> str:
 
 def _what_it_did(row: _TurnRow, reader: Reader) -> str:
     parts = []
-    if files := _files(row.summary):
+    if files := _files(row.summary, reader):
         parts.append(f"({row.undone}) {files}" if row.undone else files)
     if row.actions:
         parts.append(texts.few([happenings.describe(action, reader) for action in row.actions]))
@@ -175,17 +213,20 @@ def _what_it_did(row: _TurnRow, reader: Reader) -> str:
     return "; ".join(parts) or "no changes"
 
 
-def _files(summary: TurnSummary) -> str:
+def _files(summary: TurnSummary, reader: Reader) -> str:
     """Name as many of the turn's files as fit; '' if it has none."""
-    uncertain = {path for part in summary.parts for path in part.uncertain}
+    whose: dict[str, str] = {}
+    for part in summary.parts:
+        whose |= dict.fromkeys(part.uncertain, "may be another agent's")
+        whose |= dict.fromkeys(part.doubts, "may be yours" if reader.name(YOU) == YOU else "may be the user's")
     names = []
     for file in summary.files:
         name = repo_paths.show(file.path)
-        names.append(f"{name} (partly uncertain)" if file.path in uncertain else name)
+        names.append(f"{name} (some {whose[file.path]})" if file.path in whose else name)
     for part in summary.parts:
         names += map(repo_paths.show, part.not_kept)
         names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)
-        names += (f"{repo_paths.show(path)} (uncertain)" for path in part.uncertain if not part.patch_counts[path])
+        names += (f"{repo_paths.show(path)} ({whose[path]})" for path in part.uncertain if not part.patch_counts[path])
     for most in (3, 2):
         listed = texts.few(names, most)
         if len(listed) <= _FILES_WIDTH:

@@ -1,198 +1,250 @@
-"""``undo``: take one writer's changes out. The hub does it, since it records the history."""
+"""``undo``: take back a turn, or one writer's changes."""
 
 from __future__ import annotations
 
 import math
 import os
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from itertools import islice
 from typing import Any, NamedTuple
 
 import click
 
-from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, UsageError
-from synapse_git.changes.plumbing import index
+from synapse_git.base import texts
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.undo.request import LineRange
+from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo_key import next_turn, reasons, ways_on
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.cli.common import confirmation, output, pager, turn_access, work_access
+from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.review import undo_patch, undo_ranges, undo_report
+from synapse_git.cli.review import undo_patch, undo_questions, undo_ranges, undo_step
 from synapse_git.cli.review.other_repositories import OtherRepositories
-from synapse_git.cli.review.undo_advice import UndoAdvice
-from synapse_git.history.lines.writers import sessions_of
-from synapse_git.history.storage import replacing, turns
+from synapse_git.cli.review.undo_advice import UndoAdvice, manner_of, words_of
+from synapse_git.cli.review.undo_call import UndoAnswer, UndoCall
+from synapse_git.cli.review.undo_questions import Declined
+from synapse_git.cli.review.undo_report import UndoReport
+from synapse_git.history.storage import turns
 
-_PATIENCE_S = 600.0
-_CLEAN_UP_PATIENCE_S = 10.0
-_SHOWN_GUESSES = 20
 # These stay by design, and are no failure beside what was undone.
 _EXPECTED = ("shared", "doubtful", "committed", "unconfirmed")
 
 
-@click.command(cls=work_access.WriterCommand)
-@click.argument("writer", required=False, type=text, shell_complete=work_access.complete_writers)
-@click.argument("paths", nargs=-1, metavar="[-- PATH[:LINES]...]", shell_complete=complete_files)
-@click.option("--last", is_flag=True, help="Only what the agent changed in its last turn.")
-@click.option("--turn", metavar="N", type=turn_access.NUMBER, help="Only what it changed in turn N; see `turns`.")
-@click.option("--since", metavar="N", type=turn_access.NUMBER, help="What it changed in turn N and all later ones.")
-@click.option("--committed", is_flag=True, help="Also what those turns have in commits. No commit is changed.")
-@click.option("-p", "--patch", is_flag=True, help="Ask about each change.")
-@click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
-@click.option("--force", is_flag=True, help="Undo even if others built on the lines, or no backup is possible.")
-@click.option("--with-doubtful", is_flag=True, help="Also undo changes that may be the agent's or your own.")
-def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options: Any) -> int:
-    """Take back one writer's changes, and keep the rest.
+class _Wish(NamedTuple):
+    """What was typed. ``request`` has no paths yet. ``is_step``: the turn is the newest that is not undone.
 
-    WRITER is an agent's name, or `you` for edits by hand. An agent's changes are found in any worktree, and are
-    removed from both the files and the index. If somebody has built on any of them, nothing is undone: the places
-    are listed, and the exit status is 1. The agent is told. `recover` reverses an undo. An agent may undo only its
-    own changes, and those of an earlier session. For a turn, WRITER may be left out where only one agent has turns.
-    PATH:LINE or PATH:FROM-TO takes only the changes that touch those lines.
-
-    \b
-      synapse-git undo claude-1                      # all of them
-      synapse-git undo --last                        # those since your last prompt
-      synapse-git undo --last -- shop.py:30          # only the change at that line
-      synapse-git undo claude-1 --since 3 --dry-run  # preview undoing turn 3 and later
+    ``asks``: on a terminal, an obstacle leads to a question. Scripts rely on the refusals of the longer spellings.
     """
-    choice = {f"--{name}": options[name] for name in ("last", "turn", "since")}
-    turn_access.check_choice(writer, choice)
-    if options["committed"] and not any(choice.values()):
-        raise UsageError("--committed needs --turn, --last or --since. To see the turns: synapse-git turns")
-    given = {name: value for name, value in options.items() if value}
-    if writer is not None:
-        _check_not_a_file(context, writer, paths, given)
-    else:
-        writer = _only_agent(context, has_turn=any(choice.values()))
-    typed = CommandLine(["undo", writer, *_option_words(given)], paths, context.directory_option)
-    own = typed._replace(words=["undo", work_access.acting_agent(context), *_option_words(given)])
-    if options["with_doubtful"] and work_access.acting_agent(context):
-        raise output.refused("NOT_OWNER", "a doubtful change may be the user's edit", f"Ask the user to run: {typed}")
-    with work_access.open_work(context) as work:
-        work_access.check_own(context, work, writer, typed, own)
-        if not work.store.writable:  # the hub writes no files for a sandbox
-            fix = f"{texts.OUTSIDE_SANDBOX}. Or ask the user to run: {work_access.for_user(context, work, typed)}"
-            raise CheckoutError(f"undo cannot be used from a sandbox. {fix}")
-        if any(choice.values()):
-            target = _of_turns(context, work, writer, paths, options, typed)
-        else:
-            target = _of_all(context, work, writer, paths, typed)
-        work = target.work
-        work_access.check_own(context, work, writer, typed, own)  # it may be another worktree now
-        body = _request(context, target, writer, given)
-        if _may_ask(context, options):
-            body |= _confirmed(context, work, writer, body)
-        answer = _undo_chosen(context, work, writer, body) if options["patch"] else _ask_hub(context, work, body)
-        if answer is None:
-            output.message("No change was chosen. Nothing was undone.")
-            if context.json:
-                output.structure({"writer": writer, "undone": [], "left": []})
-            return 0
-        if context.json:
-            # A hub of an earlier release sends none of these.
-            optional = ("ignored", "unstaged", "turns", "earlier_turn", "refused", "unchecked", "changes")
-            extra = {key: answer[key] for key in optional if answer.get(key)}
-            extra |= {"dry_run": True, "patch": answer.get("patch", "")} if options["dry_run"] else {}
-            extra |= target.other_repositories.document()
-            document = {"writer": writer, "undone": answer["undone"], "left": answer["left"]}
-            output.structure(document | extra | work_access.worktree_document(context, work))
-        else:
-            advice = UndoAdvice(context, work, writer, typed, target.pathspecs, bool(target.ranges))
-            _print(context, work, writer, answer, advice)
-        target.other_repositories.mention()
-        for root in target.other_roots:
-            command = work_access.for_worktree(context, work, typed, root)
-            output.message(f"It has also changed files in another checkout: {command}")
-        if not (any(choice.values()) or target.ranges):
-            work_access.mention_uncertain(context, work, [writer], target.pathspecs, typed, with_doubtful=False)
-            work_access.mention_submodules(work, [writer], target.pathspecs, typed)
-            work_access.mention_worktrees(context, work, [writer], typed)
-    return _exit_status(answer, is_last=options["last"])
 
-
-def _exit_status(answer: Mapping[str, Any], *, is_last: bool) -> int:
-    if answer.get("refused"):
-        return EXIT_REFUSED
-    has_doubts = any(place["why"] == "doubtful" for place in answer["left"])
-    if is_last and not (answer["undone"] or has_doubts):
-        return EXIT_REFUSED
-    tolerated = _EXPECTED if answer["undone"] else ("shared", "doubtful")
-    return EXIT_REFUSED if any(place["why"] not in tolerated for place in answer["left"]) else 0
-
-
-def _check_not_a_file(context: Context, writer: str, paths: Sequence[str], given: Mapping[str, object]) -> None:
-    """Raises: UsageError, if the caller has typed a path in the place of the writer."""
-    names = filter(None, (writer, writer.rpartition(":")[0]))
-    exists = any(os.path.lexists(os.path.join(context.directory, name)) for name in names)
-    may_be_deleted = "/" in writer or "." in writer
-    if not (exists or may_be_deleted):
-        return
-    with work_access.open_work(context) as work:
-        if work_access.is_known(context, work, writer):
-            return
-        if not (exists or work.files(work_access.pathspecs(context, work, [writer]))):
-            return
-    words = ["undo", *_option_words(given)]
-    advice = "Put it after --"
-    if given.keys().isdisjoint({"last", "turn", "since"}):
-        words.append("--last")
-        advice = "To undo the last turn there"
-    command = CommandLine(words, [writer, *paths], context.directory_option)
-    raise UsageError(f"{texts.said(writer)} is a path, not a writer. {advice}: {command}")
-
-
-def _only_agent(context: Context, *, has_turn: bool) -> str:
-    """Whose turn is meant: the acting agent's, or the latest if all others had ended before it. Raises: UsageError."""
-    if not has_turn:
-        raise UsageError("name a writer, or give --last. To see who has changes: synapse-git diff --stat")
-    if agent := work_access.acting_agent(context):
-        return agent
-    with work_access.open_work(context) as work:
-        by_agent = turns.by_agent(work.store)
-    agents = sessions_of(by_agent)
-    if not agents:
-        raise UsageError("no agent's turn is on record in this repository")
-    latest = max((some[-1] for some in by_agent.values()), key=lambda turn: turn.start)
-    (agent,) = sessions_of([latest.agent])
-    if not all(agent_names.had_ended(other, latest.start, context.hub) for other in agents if other != agent):
-        raise UsageError(f"several agents have turns here. Name one: {texts.few([*map(texts.said, agents)])}")
-    return agent
+    request: Request
+    paths: Sequence[str]
+    is_step: bool
+    asks: bool
 
 
 class _Target(NamedTuple):
     """``other_roots``: the other checkouts in which the chosen turns have written."""
 
     work: Work
-    pathspecs: Sequence[str]
-    ranges: Sequence[LineRange]
+    request: Request
     other_roots: Sequence[str] = ()
     other_repositories: OtherRepositories = OtherRepositories()
 
 
-def _of_all(context: Context, work: Work, writer: str, paths: Sequence[str], typed: CommandLine) -> _Target:
-    work = work_access.where_lines_are(context, work, [writer], typed)
-    work_access.check_known(context, work, writer)
-    return _Target(work, *undo_ranges.parse(context, work, paths))
+@click.command(cls=work_access.WriterCommand)
+@click.argument(
+    "writer", required=False, metavar="[WRITER] [TURN]...", type=text, shell_complete=work_access.complete_writers
+)
+@click.argument("paths", nargs=-1, metavar="[-- PATH[:LINES]...]", shell_complete=complete_files)
+@click.option("--turn", metavar="N", multiple=True, type=turn_access.NUMBER, help="Turn N. Can be repeated.")
+@click.option("--since", metavar="N", type=turn_access.NUMBER, help="Turn N and all later ones.")
+@click.option("--last", is_flag=True, help="The turn since your last prompt, even if it is still running.")
+@click.option("--step", is_flag=True, help="WRITER's newest turn that is not undone.")
+@click.option("--committed", is_flag=True, help="Also what those turns have in commits. No commit is changed.")
+@click.option("--with-corrections", is_flag=True, help="Also your own edits of those turns' lines.")
+@click.option("--with-doubtful", is_flag=True, help="Also changes that may be the agent's or yours.")
+@click.option("-p", "--patch", "lists_changes", is_flag=True, help="Ask about each change.")
+@click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
+@click.option("--force", is_flag=True, help="Undo even if that breaks later changes, or no backup is possible.")
+def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options: Any) -> int:
+    """Take back an agent's last turn, and keep your own edits.
+
+    A turn is all that an agent did for one of your prompts. Run `undo` again to go further back, and `redo` to go
+    forward. The agent is told.
+
+    \b
+      synapse-git undo                        # the newest turn that is not undone
+      synapse-git undo -p                     # choose among its changes
+      synapse-git undo -- shop.py             # the newest turn in this file, only there
+      synapse-git undo -- shop.py:30          # only the change at this line, or at 30-42
+      synapse-git undo 3                      # turn 3; later turns stay
+      synapse-git undo 3 5 -- src             # turns 3 and 5, only in src
+      synapse-git undo --since 3 --committed  # back to before turn 3, committed or not
+      synapse-git undo claude-2 3             # with several agents: whose turn
+      synapse-git undo claude-1               # all its uncommitted changes
+      synapse-git undo you -- shop.py         # your own uncommitted edits there
+      synapse-git redo                        # bring back what was undone last
+      synapse-git turns                       # the turns' numbers and prompts
+      synapse-git turns -- shop.py:30         # which prompt wrote this line?
+      synapse-git diff 3                      # what did turn 3 change?
+      synapse-git recover                     # files that were deleted or overwritten
+
+    If the turn is committed, you have corrected its lines, or later turns have built on it, `undo` and `undo 3` show
+    what is at stake, and ask. The other forms, and scripts, get a command that works instead, and exit status 1.
+    No commit is ever changed. An agent may undo only its own changes, and those of an earlier session.
+    """
+    with work_access.open_work(context) as work:
+        wish = _read(context, work, writer, paths, options)
+        try:
+            return _carry_out(context, work, wish)
+        except Declined as declined:
+            document: dict[str, object] = {"writer": wish.request.writer or None, "undone": [], "left": []}
+            if declined.exit_status:
+                document |= {"refused": True, "detail": str(declined)}
+            if context.json:
+                output.structure(document)
+            else:
+                output.message(str(declined))
+            return declined.exit_status
 
 
-def _of_turns(
-    context: Context, work: Work, agent: str, paths: Sequence[str], options: Mapping[str, Any], typed: CommandLine
-) -> _Target:
-    first = turn_review.find(work.store, agent, options["turn"] or options["since"])
-    entries = turn_review.entries_of(work.store, agent, first.start, math.inf if options["since"] else first.end)
+def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str], options: dict[str, Any]) -> _Wish:
+    """Raises: UsageError."""
+    writer, short_numbers, paths = turn_access.split_operands(context, work, writer, paths)
+    numbers = sorted({*short_numbers, *options.pop("turn")})
+    since, is_step = options.pop("since") or 0, options.pop("step")
+    turn_access.check_choice(
+        writer, {"--last": options["last"], "--turn": numbers, "--since": since, "--step": is_step}
+    )
+    request = Request(writer or "", work_access.acting_agent(context), since=since, **options)
+    request = request._replace(turn=numbers[0]) if len(numbers) == 1 else request._replace(turns=numbers)
+    is_step = is_step or not (writer or request.is_of_turns)
+    if writer:
+        _check_not_a_file(context, work, request, paths)
+    if (request.committed or request.with_corrections) and not (is_step or request.is_of_turns):
+        option = "--committed" if request.committed else "--with-corrections"
+        raise UsageError(f"{option} needs --turn, --last or --since. To see the turns: synapse-git turns")
+    if not writer and not is_step:
+        request = request._replace(writer=turn_access.implied_agent(context, work))
+        _check_own_session(context, work, request, paths)
+    return _Wish(request, paths, is_step, asks=is_step or bool(short_numbers or request.turns))
+
+
+def _carry_out(context: Context, work: Work, wish: _Wish) -> int:
+    """Raises: Declined, SynapseError."""
+    request, passes_an_answer = wish.request, False
+    _check_allowed(context, work, request, wish.paths)
+    if wish.is_step:
+        step = undo_step.choose(context, work, request, wish.paths)
+        request = request._replace(writer=request.writer or request.actor or step.turn.agent, turn=step.turn.number)
+        passes_an_answer = undo_step.passes_an_answer(work, step)
+    typed = _typed(context, request, wish.paths)
+    locate = _of_turns if request.is_of_turns else _of_all
+    target = locate(context, work, request, typed)
+    _check_allowed(context, target.work, request, wish.paths)  # it may be another worktree now
+    call, request = UndoCall(context, target.work), target.request
+    may_ask = undo_questions.may_ask(context, request)
+    if request.lists_changes:
+        request = _with_chosen_changes(call, request, with_commits=may_ask and wish.asks)
+    elif may_ask and wish.asks:
+        request = undo_questions.about_obstacles(call, request, passes_an_answer=passes_an_answer)
+    elif may_ask and not request.force:
+        request = undo_questions.about_your_saves(call, request)
+    answer = call.run(request)
+    _print(context, target._replace(request=request), answer)
+    _mention_the_rest(context, target, typed)
+    return _exit_status(answer.outcome, wish)
+
+
+def _typed(context: Context, request: Request, paths: Sequence[str]) -> CommandLine:
+    return CommandLine(words_of(request), paths, context.directory_option)
+
+
+def _exit_status(outcome: Outcome, wish: _Wish) -> int:
+    has_undone = bool(ways_on.changed_paths(outcome))
+    if outcome.refused or (wish.is_step and not has_undone):
+        return EXIT_REFUSED
+    has_doubts = any(place.why == "doubtful" for place in outcome.left)
+    if wish.request.last and not (has_undone or has_doubts):
+        return EXIT_REFUSED
+    tolerated = _EXPECTED if has_undone else ("shared", "doubtful")
+    return EXIT_REFUSED if any(place.why not in tolerated for place in outcome.left) else 0
+
+
+# ---- what may be asked ----
+
+
+def _check_not_a_file(context: Context, work: Work, request: Request, paths: Sequence[str]) -> None:
+    """Raises: UsageError, if the caller has typed a path in the place of the writer."""
+    word = request.writer
+    names = filter(None, (word, word.rpartition(":")[0]))
+    exists = any(os.path.lexists(os.path.join(context.directory, name)) for name in names)
+    may_be_deleted = "/" in word or "." in word
+    if not (exists or may_be_deleted) or work_access.is_known(context, work, word):
+        return
+    if exists or work.files(work_access.pathspecs(context, work, [word])):
+        command = _typed(context, request._replace(writer=""), [word, *paths])
+        raise UsageError(f"{texts.said(word)} is a path, not a writer. Put it after --: {command}")
+
+
+def _check_own_session(context: Context, work: Work, request: Request, paths: Sequence[str]) -> None:
+    """Numbers go on from an earlier session with the same name, but an agent counts from 1. Raises: Refused."""
+    if not request.actor:
+        return
+    first = turn_review.find(work.store, request.actor, _numbers(request)[0])
+    session = next_turn.session_of(work.store, request.actor, context.hub)
+    if first.session == session:
+        return
+    detail = f"{reasons.quoted(first)} is from an earlier session. Nothing was undone"
+    if own := [turn.number for turn in turns.of(work.store, request.actor) if turn.session == session]:
+        detail += f". This session has {reasons.numbered(own)}"
+    fix = f"If the user means that earlier turn, name its agent: {_typed(context, request, paths)}"
+    raise output.refused("NOT_OWNER", detail, fix)
+
+
+def _check_allowed(context: Context, work: Work, request: Request, paths: Sequence[str]) -> None:
+    """Raises: Refused, CheckoutError."""
+    typed = _typed(context, request, paths)
+    if request.actor and (request.with_doubtful or request.with_corrections):
+        raise output.refused(
+            "NOT_OWNER", "only the user may undo what may be their edit", f"Ask the user to run: {typed}"
+        )
+    if request.writer:
+        own = _typed(context, request._replace(writer=request.actor), paths)
+        work_access.check_own(context, work, request.writer, typed, own)
+    work_access.check_outside_sandbox(context, work, typed)
+
+
+# ---- the worktree and the files ----
+
+
+def _numbers(request: Request) -> Sequence[int | None]:
+    """Of the turns that the request names. None stands for the last one."""
+    return request.turns or [request.turn or request.since or None]
+
+
+def _of_all(context: Context, work: Work, request: Request, typed: CommandLine) -> _Target:
+    work = work_access.where_lines_are(context, work, [request.writer], typed)
+    work_access.check_known(context, work, request.writer)
+    pathspecs, ranges = undo_ranges.parse(context, work, typed.paths)
+    return _Target(work, request._replace(pathspecs=pathspecs, lines=ranges))
+
+
+def _of_turns(context: Context, work: Work, request: Request, typed: CommandLine) -> _Target:
+    agent = request.writer
+    named = [turn_review.find(work.store, agent, number) for number in _numbers(request)]
+    entries = []
+    for turn in named:
+        entries += turn_review.entries_of(work.store, agent, turn.start, math.inf if request.since else turn.end)
     written = {stored.worktree for stored in entries}
     roots = sorted(worktree.root for worktree in work.store.worktrees() if worktree.id in written)
     present = [root for root in roots if os.path.lexists(f"{root}/.git")]
-    what = f"the changes of {turn_access.called(agent, first.number)}"
-    if roots and not (present or options["committed"]):
-        fix = f"To see them: {turn_access.typed('diff', agent, first.number)}"
+    what = f"the changes of {reasons.all_quoted(named, agent)}"
+    if roots and not (present or request.committed):
+        fix = f"To see them: {turn_access.typed('diff', agent, named[0].number)}"
         fix += f"\nIf they have landed here: {typed.adding('--committed')}"
         raise CheckoutError(f"{what} were made in {work_access.typed_path(roots[0])}, which is gone. {fix}")
     worktrees = [root for root in present if whereabouts.is_worktree_of(work.tree.common_dir, root)]
@@ -201,92 +253,69 @@ def _of_turns(
         worktrees = [*islice((root for root in places if whereabouts.is_worktree_of(work.tree.common_dir, root)), 1)]
     work = work_access.one_of(context, work, worktrees, what, typed)
     changed = sorted({stored.path for stored in entries if stored.worktree == work.worktree})
-    pathspecs, ranges = undo_ranges.parse(context, work, paths, changed)
-    kept = {name: True for name in ("dry_run", "committed", "patch") if options[name]}
-    words = ["undo", agent, *_option_words(kept)]
-    others = OtherRepositories.of(work.store, agent, first.number, words, and_later=bool(options["since"]))
-    return _Target(work, pathspecs, ranges, [root for root in present if root != work.tree.root], others)
+    pathspecs, ranges = undo_ranges.parse(context, work, typed.paths, changed)
+    others, words = OtherRepositories(), ["undo", agent, *manner_of(request)]
+    for turn in named:
+        found = OtherRepositories.of(work.store, agent, turn.number, words, and_later=bool(request.since))
+        others = found._replace(places=[*others.places, *found.places])
+    other_roots = [root for root in present if root != work.tree.root]
+    return _Target(work, request._replace(pathspecs=pathspecs, lines=ranges), other_roots, others)
 
 
-def _request(context: Context, target: _Target, writer: str, given: Mapping[str, object]) -> dict[str, object]:
-    """The body for ``/v2/undo``."""
-    body: dict[str, object] = {
-        "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(target.work.tree.root))),
-        "writer": writer,
-        "agent": work_access.acting_agent(context),
-        "paths": repo_paths.paths_to_wire(target.pathspecs),
-    }
-    body |= {name: value for name, value in given.items() if name != "patch"}
-    if target.ranges:
-        body["lines"] = [lines._asdict() | {"path": repo_paths.to_wire(lines.path)} for lines in target.ranges]
-    return body
-
-
-def _option_words(given: Mapping[str, object]) -> list[str]:
-    words = []
-    for name, value in given.items():
-        words.append(f"--{name.replace('_', '-')}")
-        if value is not True:
-            words.append(str(value))
-    return words
-
-
-def _may_ask(context: Context, options: Mapping[str, Any]) -> bool:
-    if options["dry_run"] or options["force"] or options["patch"] or context.json or work_access.acting_agent(context):
-        return False
-    return confirmation.is_interactive()
-
-
-def _confirmed(context: Context, work: Work, writer: str, body: Mapping[str, object]) -> dict[str, object]:
-    """Ask about the changes that are not the writer's for certain. Returns what to add to the request."""
-    preview = _ask_hub(context, work, {**body, "dry_run": True})
-    answers: dict[str, object] = {}
-    if guessed := [repo_paths.from_wire(file["path"]) for file in preview["undone"] if file.get("guessed")]:
-        output.message(
-            f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(writer)} ran. "
-            "That probably wrote them, unless you saved them meanwhile."
-        )
-        answers["only_sure"] = not confirmation.confirm("Undo these changes too?")
-    if doubtful := [place for place in preview["left"] if place["why"] == "doubtful"]:
-        output.message("\n".join(undo_report.left_rows(context, work, writer, doubtful)))
-        answers["with_doubtful"] = confirmation.confirm("Undo these changes too?")
-    return answers
-
-
-def _undo_chosen(context: Context, work: Work, writer: str, body: Mapping[str, object]) -> dict[str, Any] | None:
-    """Ask about each change, and undo the chosen ones. Returns the hub's answer, or None if all are to stay."""
-    listing = _ask_hub(context, work, {**body, "list_changes": True})
-    offers = undo_report.changes(listing)
-    if not offers:
-        return listing
-    if left := undo_report.left_rows(context, work, writer, listing["left"]):
-        output.message("\n".join(["These changes stay:", *left]))
-    chosen = undo_patch.choose(offers, context.env)
+def _with_chosen_changes(call: UndoCall, request: Request, *, with_commits: bool) -> Request:
+    """Ask about each change. ``with_commits``: also about committed ones. Raises: Declined, if all are to stay."""
+    listing = call.run(request).outcome
+    if with_commits and any(place.why == "committed" for place in listing.left):
+        output.message("This is committed. What you choose is taken out as an uncommitted change.")
+        request = request._replace(committed=True)
+        listing = call.run(request).outcome
+    if not listing.changes:
+        return request
+    report = UndoReport(call.context, call.work, request, listing._replace(changes=()))
+    output.message(f"Choose from {report.subject}.")
+    if listing.left:
+        output.message("\n".join(["These changes stay:", *report.places(listing.left)]))
+    chosen = undo_patch.choose(listing.changes, call.context.env)
     if not chosen:
-        return None
-    request = {**body, "changes": [offer.id for offer in chosen]}
-    if body.get("last"):  # another turn may have begun meanwhile
-        request |= {"last": False, "turn": listing["turns"][0]}
-    return _ask_hub(context, work, request)
+        raise Declined("No change was chosen. Nothing was undone.", exit_status=0)
+    if request.last:  # another turn may have begun meanwhile
+        request = request._replace(last=False, turn=listing.turns[0])
+    return request._replace(lists_changes=False, changes=[offer.id for offer in chosen])
 
 
-def _ask_hub(context: Context, work: Work, body: Mapping[str, object]) -> dict[str, Any]:
-    """Raises: Refused, HubUnreachable."""
-    try:
-        return context.command("/v2/undo", body, patience_s=_PATIENCE_S).document
-    except HubUnreachable:
-        # If the hub was killed, its watchdog cleans up too. But the user's next command must not have to wait for it.
-        with suppress(CheckoutError, OSError):
-            replacing.clean_up(work.store.folder, _CLEAN_UP_PATIENCE_S)
-            index.repair(work.tree, _CLEAN_UP_PATIENCE_S)
-        raise
+# ---- the answer ----
 
 
-def _print(context: Context, work: Work, writer: str, answer: Mapping[str, Any], advice: UndoAdvice) -> None:
+def _print(context: Context, target: _Target, answer: UndoAnswer) -> None:
     """For a dry run, standard output has only the patch."""
-    report = "\n".join(undo_report.lines(context, work, writer, answer, advice))
-    if "patch" in answer:
-        pager.show(repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])), work.tree.root, context.env)
-        output.message(report)
+    work, outcome = target.work, answer.outcome
+    if context.json:
+        places = target.other_repositories.document() | work_access.worktree_document(context, work)
+        output.structure(answer.document | places)
+        return
+    report, advice = UndoReport(context, work, target.request, outcome), UndoAdvice(context, work, target.request)
+    commands = []
+    if outcome.left:
+        commands = advice.after(outcome)
+    elif outcome.turns and not ways_on.changed_paths(outcome):
+        commands = advice.for_previous_turn(report.turns[0])
+    said = "\n".join(report.lines(commands))
+    if outcome.preview:
+        pager.show(outcome.preview.patch, work.tree.root, context.env)
+        output.message(said)
     else:
-        output.result(report)
+        output.result(said)
+
+
+def _mention_the_rest(context: Context, target: _Target, typed: CommandLine) -> None:
+    """Name the writer's changes that this checkout's undo does not reach."""
+    work, request = target.work, target.request
+    target.other_repositories.mention()
+    for root in target.other_roots:
+        command = work_access.for_worktree(context, work, typed, root)
+        output.message(f"It has also changed files in another checkout: {command}")
+    if not (request.is_of_turns or request.lines):
+        writers = [request.writer]
+        work_access.mention_uncertain(context, work, writers, request.pathspecs, typed, with_doubtful=False)
+        work_access.mention_submodules(work, writers, request.pathspecs, typed)
+        work_access.mention_worktrees(context, work, writers, typed)

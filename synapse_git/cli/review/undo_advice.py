@@ -1,169 +1,119 @@
-"""The commands that `undo` suggests. Each keeps the caller's options, and names the files that its message is about."""
+"""The commands that `undo` prints. `ways_on` has planned each undo among them."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+import glob
+from contextlib import closing
+from itertools import islice
+from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
-from synapse_git.changes.work.checkout_work import Work, by, matches
-from synapse_git.cli.common import output, work_access
-from synapse_git.cli.common.command_lines import CommandLine
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo_key import next_turn, reasons, ways_on
+from synapse_git.changes.undo_key.turn_states import TurnStates
+from synapse_git.changes.undo_key.ways_on import Way
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.cli.common import work_access
+from synapse_git.cli.common.command_lines import CommandLine, repeated
 from synapse_git.cli.common.context import Context
-from synapse_git.history.lines.writers import YOU
+from synapse_git.cli.review.undo_call import UndoCall
+from synapse_git.history.storage.turns import Turn
 
-Row = Mapping[str, Any]
-"""One file or place in the hub's answer."""
+_MAX_SEARCHED_TURNS = 20
+_SWITCHES = ("last", "committed", "with_corrections", "with_doubtful", "force", "dry_run")
+
+
+def words_of(request: Request) -> list[str]:
+    """The command for ``request``, without its paths."""
+    words = ["undo", *filter(None, [request.writer])]
+    words += repeated("--turn", [request.turn] if request.turn else request.turns)
+    if request.since:
+        words += ["--since", str(request.since)]
+    for name in _SWITCHES:
+        if getattr(request, name):
+            words.append(f"--{name.replace('_', '-')}")
+    if request.lists_changes:
+        words.append("--patch")
+    return words
+
+
+def manner_of(request: Request) -> list[str]:
+    """The options that also apply to the same turn in another repository."""
+    manner = Request("", dry_run=request.dry_run, committed=request.committed, lists_changes=request.lists_changes)
+    return words_of(manner)[1:]
 
 
 class UndoAdvice(NamedTuple):
-    """``typed``: the caller's command. ``pathspecs``: its paths, relative to the root of ``work``."""
+    """``asked``: the caller's request. The advice of a dry run is a dry run. Methods return lines to print."""
 
     context: Context
     work: Work
-    writer: str
-    typed: CommandLine
-    pathspecs: Sequence[str]
-    has_ranges: bool
+    asked: Request
 
-    def for_turn(self, number: int) -> CommandLine:
-        """The caller's command for another turn."""
-        return self.typed._replace(words=self._undo_words(self.writer, "--turn", str(number)))
+    def after(self, outcome: Outcome) -> list[str]:
+        """What can be done about the changes that ``outcome`` has left."""
+        ways = ways_on.find(self.work, self.asked, outcome, self._call.plan).ways
+        lines = [*map(self._offer, ways)]
+        has_conflict = any(place.why in ("built_on", "shared", "written_again") for place in outcome.left)
+        is_stuck = not ways and not ways_on.is_complete(outcome)
+        if is_stuck or (outcome.refused and has_conflict):
+            diff = self._diff(self.asked, outcome)
+            lines.insert(0, f"To edit the files yourself instead, see what it changed: {diff}")
+        return lines
 
-    def for_doubtful(self, places: Sequence[Row], turns: Sequence[int]) -> list[str]:
-        """How to see and take the doubtful changes that were left. The turn has its number: ``--last`` moves on."""
-        paths = self._files(places)
-        options = [*_turn_options(turns), "--with-doubtful"]
-        command = self._undo_in(paths, self.writer, *options)
-        if work_access.acting_agent(self.context):
-            return [f"Leave those as they are. The user can undo them too: {command}"]
-        if "--committed" in self.typed.words:
-            return [f"To undo them too: {command}"]
-        diff = work_access.for_files(self.context, self.work, ["diff", places[0]["writers"][0]], paths)
-        return [f"To see them: {diff}", f"To undo them too: {command}"]
+    def for_turn(self, turn: Turn, *, as_last: bool = False) -> list[str]:
+        """How to undo another turn, with the caller's options and files. Empty if it has nothing to undo."""
+        advice = self.where(turn)
+        request = self.asked._replace(
+            writer=turn.agent, last=as_last, turn=0 if as_last else turn.number, turns=(), since=0
+        )
+        request = request._replace(force=False, lists_changes=False, changes=())
+        plan = advice._call.plan(request)
+        name = reasons.quoted(turn)
+        if ways_on.is_complete(plan):
+            return [f"To undo {name}: {advice.command(request)}"] if ways_on.changed_paths(plan) else []
+        for way in ways_on.find(advice.work, request, plan, advice._call.plan).ways:
+            if not way.is_first_step:
+                return [f"There is {name}. {advice._offer(way)}"]
+        return [f"Later changes depend on {name}. To see what it changed: {advice._diff(request, plan)}"]
 
-    def for_adopted(self, places: Sequence[Row], turns: Sequence[int]) -> str:
-        """How the person can take the adopted changes that an agent has to leave."""
-        words = self._undo_words(self.writer, *_turn_options(turns))
-        command = work_access.for_files(self.context, self.work, words, self._files(places))
-        return f"The user can undo all of those: {work_access.for_user(self.context, self.work, command)}"
-
-    def for_committed(self, places: Sequence[Row], turns: Sequence[int], *, is_refused: bool) -> str:
-        """How to take what was left because it is committed."""
-        words = self._undo_words(self.writer, *_turn_options(turns), "--committed")
-        if "--with-doubtful" in self.typed.words:
-            words.append("--with-doubtful")
-        command = self.typed._replace(words=words)
-        if self.has_ranges and not is_refused:  # those lines are undone, and others have their numbers now
-            whole = self._files(places)
-            command = work_access.for_files(self.context, self.work, words, whole)
-        return f"To take out what is committed too, without changing any commit: {command}"
-
-    def ways_out(self, left: Sequence[Row], turns: Sequence[int], *, is_part: bool) -> list[str]:
-        """What to do about a refusal. The way that loses nothing comes first. ``is_part``: hunks were chosen."""
-        tied = [place for place in left if place["why"] == "built_on"]
-        ways = []
-        if tied:
-            ways.append(self._by_hand(turns))
-        if doubtful := [place for place in left if place["why"] == "doubtful"]:
-            ways.append(self._with_doubtful(left, doubtful, turns))
-        if is_part and any(self.writer in place["writers"] and not place["turns"] for place in tied):
-            ways.append("Or also choose the changes at those places.")
-        builders = sorted(_writers(tied) - _writers(doubtful) - {self.writer})
-        if builders and not work_access.acting_agent(self.context):
-            ways.append(self._builders_first(tied, builders, is_turn=bool(turns)))
-        tied_to_turns = [place for place in tied if place.get("turns")]
-        if turns and tied_to_turns:
-            ways.append(self._with_later_turns(tied_to_turns, turns[0]))
-        if rewritten := [place for place in left if place["why"] == "written_again"]:
-            paths = self._files(rewritten)
-            command = self._undo_in(paths, self.writer)
-            ways.append(f"To undo the changes of all its turns in {output.listed(paths)}: {command}")
-        if not self.has_ranges:
-            ways.append("To undo only other files, name them: -- PATH")
-        if any(place["line"] for place in tied):
-            forced = self.typed.adding("--force")
-            ways.append(f"To undo it anyway, which may break or remove the other changes at those places: {forced}")
-        return ways
-
-    def _with_doubtful(self, left: Sequence[Row], doubtful: Sequence[Row], turns: Sequence[int]) -> str:
-        """The undo together with the doubtful changes in its way. Files that have only other such changes stay."""
-        options = [*_turn_options(turns), "--with-doubtful"]
-        needed = set(self._files([place for place in left if place["why"] != "doubtful"]))
-        for file in self.work.files(self.pathspecs):
-            if any(map(by(self.writer), file.owners)):
-                needed.add(file.path)
-        taken = self._files(doubtful)
-        command = str(self.typed._replace(words=self._undo_words(self.writer, *options)))
-        # Committed changes have no owners, so their files are not known here.
-        can_name_files = not self.has_ranges and "--committed" not in self.typed.words
-        if can_name_files and not needed.issuperset(taken):
-            taken = sorted(needed.intersection(taken))
-            command = self._undo_in(sorted(needed), self.writer, *options)
-        files = output.listed(taken)
-        if work_access.acting_agent(self.context):
-            return f"The user can undo it together with the changes in {files} that may be theirs: {command}"
-        return f"To undo it together with the changes in {files} that may be yours: {command}"
-
-    def _by_hand(self, turns: Sequence[int]) -> str:
-        diff = self.typed._replace(words=["diff", self.writer])
-        if self.has_ranges:  # `diff` takes no lines
-            diff = work_access.for_files(self.context, self.work, diff.words, self.pathspecs)
-        if len(turns) == 1:
-            diff = diff.adding("--turn", str(turns[0]))
-        return f"To keep the other changes, take these out by hand. To see them: {diff}"
-
-    def _builders_first(self, tied: Sequence[Row], builders: Sequence[str], *, is_turn: bool) -> str:
-        from synapse_git.changes.undo import planning as undo_plan  # slow to load, and only the hub needs it otherwise
-
-        path = repo_paths.from_wire(tied[0]["path"])
-        if not is_turn and (newest := undo_plan.newest_of_circle(self.work, self.writer, builders, path)):
-            paths = self._files(tied)
-            command = self._undo_in(paths, newest, "--last")
-            files = output.listed(paths)
-            return f"Their changes depend on each other. Undo their turns in {files}, the newest first: {command}"
-        losses, commands = [], []
-        for name in undo_plan.newest_first(self.work, builders, path):
-            paths = self._files([place for place in tied if name in place["writers"]])
-            commands.append(self._undo_in(paths, name))
-            if name == YOU:
-                losses.append(f"all your own edits in {output.listed(paths)}")
-            elif name.endswith(f" or {YOU}"):
-                losses.append(f"the changes in {output.listed(paths)} that may be your own")
-            else:
-                losses.append(f"all of {texts.said(name)}'s changes in {output.listed(paths)}")
-        return f"Or discard {' and '.join(losses)}, and then try again: {' && '.join(commands)}"
-
-    def _with_later_turns(self, tied: Sequence[Row], first: int) -> str:
-        paths = self._files(tied)
-        if not all(matches(path, self.pathspecs) for path in paths):
-            # Outside the caller's paths, the chosen turn is to stay.
-            first = min(min(place["turns"]) for place in tied)
-        command = self._undo_in(paths, self.writer, "--since", str(first))
-        return f"Or undo turn {first} and all later ones in {output.listed(paths)}, and then try again: {command}"
-
-    def _files(self, places: Sequence[Row]) -> list[str]:
-        return work_access.with_both_names(self.work, {repo_paths.from_wire(place["path"]) for place in places})
-
-    def _undo_in(self, paths: Sequence[str], writer: str, *options: str) -> str:
-        return str(work_access.for_files(self.context, self.work, self._undo_words(writer, *options), paths))
-
-    def _undo_words(self, writer: str, *options: str) -> list[str]:
-        """``--force`` is not passed on: the caller gave it for other changes."""
-        words = ["undo", writer, *options]
-        if "--committed" in self.typed.words and {"--turn", "--since"}.intersection(options):
-            words.append("--committed")
-        for option in ("--patch", "--dry-run"):
-            if option in self.typed.words:
-                words.append(option)
-        return words
-
-
-def _writers(places: Sequence[Row]) -> set[str]:
-    return {name for place in places for name in place["writers"]}
-
-
-def _turn_options(turns: Sequence[int]) -> list[str]:
-    if not turns:
+    def for_previous_turn(self, turn: Turn) -> list[str]:
+        """`for_turn` for the last one before ``turn`` that has something to undo."""
+        with closing(TurnStates(self.work, self.asked.pathspecs)) as states:
+            for earlier in islice(next_turn.before(self.work.store, states, turn), _MAX_SEARCHED_TURNS):
+                if lines := self.for_turn(earlier):
+                    return lines
         return []
-    return ["--turn" if len(turns) == 1 else "--since", str(turns[0])]
+
+    def command(self, request: Request) -> CommandLine:
+        with_lines = {glob.escape(lines.path) for lines in request.lines}
+        specs = [spec for spec in request.pathspecs if spec not in with_lines]
+        for path, first, last in request.lines:
+            specs.append(f"{path}:{first}" if first == last else f"{path}:{first}-{last}")
+        words = words_of(request._replace(dry_run=self.asked.dry_run, lists_changes=self.asked.lists_changes))
+        return work_access.for_pathspecs(self.context, self.work, words, specs)
+
+    @property
+    def _call(self) -> UndoCall:
+        return UndoCall(self.context, self.work)
+
+    def where(self, turn: Turn) -> UndoAdvice:
+        """The same advice for the worktree in which ``turn`` has written."""
+        work = self.work
+        roots = turn_review.written_roots(work.store, turn.agent, turn.start, turn.end)
+        worktrees = [root for root in roots if whereabouts.is_worktree_of(work.tree.common_dir, root)]
+        if not worktrees or work.tree.root in worktrees:
+            return self
+        return self._replace(work=work_access.in_worktree(self.context, work, worktrees[0]))
+
+    def _offer(self, way: Way) -> str:
+        command = self.command(way.request)
+        if self.asked.actor and not way.request.actor:
+            return f"{way.advice}, the user can run: {work_access.for_user(self.context, self.work, command)}"
+        return f"{way.advice}: {command}"
+
+    def _diff(self, request: Request, outcome: Outcome) -> CommandLine:
+        """`diff` shows one turn at a time."""
+        words = ["diff", request.writer, *repeated("--turn", outcome.turns[:1])]
+        return work_access.for_pathspecs(self.context, self.work, words, request.pathspecs)

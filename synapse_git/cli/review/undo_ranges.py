@@ -1,8 +1,9 @@
-"""Read the operands ``PATH:LINE`` and ``PATH:FROM-TO`` of `undo`."""
+"""Read the operands ``PATH:LINE`` and ``PATH:FROM-TO`` of `undo` and `turns`."""
 
 from __future__ import annotations
 
 import glob
+import math
 import os
 import re
 from collections.abc import Sequence
@@ -10,10 +11,13 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
 from synapse_git.base.files import open_file
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.undo.request import LineRange
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.history.storage.turns import Turn
 
 _LINES = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
 
@@ -38,6 +42,28 @@ def parse(
     if specs:
         ranges = [lines for lines in ranges if not matches(lines.path, specs)]
     return [*specs, *(glob.escape(lines.path) for lines in ranges)], ranges
+
+
+def parse_for_turns(
+    context: Context, work: Work, operands: Sequence[str], recorded: Sequence[Turn]
+) -> tuple[Work, list[str], list[LineRange]]:
+    """`parse` before a turn is chosen among ``recorded``. Also returns the worktree whose lines are meant.
+
+    That is this one, unless the turns have changed those files only in others. Then it is the latest of those.
+    """
+    entries = []
+    for agent in {turn.agent for turn in recorded}:
+        entries += turn_review.entries_of(work.store, agent, recorded[0].start, math.inf)
+    entries.sort(key=lambda stored: stored.id)
+    changed = sorted({stored.path for stored in entries})
+    names = [re.sub(r"(?<=.):[0-9-]+$", "", operand) for operand in operands]
+    specs = work_access.pathspecs(context, work, names, among=changed)
+    worktrees = [stored.worktree for stored in entries if matches(stored.path, specs)]
+    if worktrees and work.worktree not in worktrees:
+        root = work.store.root_of(worktrees[-1])
+        if whereabouts.is_worktree_of(work.tree.common_dir, root):
+            work = work_access.in_worktree(context, work, root)
+    return work, *parse(context, work, operands, changed)
 
 
 def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]) -> LineRange | None:

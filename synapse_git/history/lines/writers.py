@@ -108,7 +108,7 @@ def explain_doubt(doubt: str, person: str = YOU) -> str:
     """A clause about a file with this `Writer.doubt`. ``person``: what the reader calls the person."""
     whose = "your" if person == YOU else f"{person}'s"
     if doubt == MIXED_BY_GIT:
-        return f"one call had Git bring lines and changed them too, so some may be {whose} work or a colleague's"
+        return f"Git and an edit changed it in one command, so some of it may be {whose} work or a colleague's"
     return f"it changed while `{doubt}` ran, and may be {whose} edit"
 
 

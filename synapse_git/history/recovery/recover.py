@@ -22,7 +22,7 @@ from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.write_back import replacer_for, write_back
 from synapse_git.history.storage import legacy_versions, selection, versions
-from synapse_git.history.storage.records import UNDO_CALL
+from synapse_git.history.storage.records import UNDO_CALL, Entry
 from synapse_git.history.storage.replacing import Replacer
 from synapse_git.history.storage.store import FileSet, HistoryError, Store
 from synapse_git.history.storage.versions import Version
@@ -295,6 +295,32 @@ class Archive:
         states = self.store.files(known[0], FileSet.WITHOUT_BLOB) if known else {}
         deleted = (path for path, state in states.items() if state.base and not state.copy.mode)
         return sorted(path for path in deleted if repo_paths.covers(within, path))
+
+    def changed_since(self, root: str, within: str, at: float) -> list[str]:
+        """The files beneath ``within`` that were missing or as committed at that Unix time, and differ from that now.
+
+        The history has no copy of them from then.
+        """
+        worktree = self.store.worktree_at(root)
+        if worktree is None:
+            return []
+        later: dict[str, list[Entry]] = {}
+        for stored in self.store.all_entries():
+            if stored.entry.at <= at:
+                break
+            is_wanted = stored.worktree == worktree.id and repo_paths.covers(within, stored.path)
+            if is_wanted and not (stored.entry.late or stored.entry.ignored):
+                later.setdefault(stored.path, []).append(stored.entry)
+        changed = []
+        for path, newest_first in later.items():
+            first, last = newest_first[-1], newest_first[0]
+            if first.before is None:
+                differs = not last.clean or last.at_head != first.at_head
+            else:
+                differs = not first.before.mode and bool(last.after.mode)
+            if differs:
+                changed.append(path)
+        return sorted(changed)
 
     def has_earlier(self, within: str) -> bool:
         """Has an earlier release kept a copy of this file, or of one in this directory?"""

@@ -31,7 +31,7 @@ class Activity(msgspec.Struct, frozen=True):
 
     Of an undo, ``writer`` says whose changes it took out, and ``part`` which, such as ``turn 2``; '' for all.
     ``whole_turns``: the numbers of the turns of which it left nothing. Of an adoption, ``writer`` says whose the
-    lines were, and ``to`` whose they are.
+    lines were, and ``to`` whose they are. A redo is a recovery with the ``writer`` and ``part`` of its undo.
     """
 
     format: int

@@ -19,6 +19,10 @@ COMMIT_REWRITE = "a rewrite of commits"
 LOST_IN_GIT = (STASH_DROP, COMMIT_REWRITE)
 # The entries of one undo have this as their call, followed by the id of the undo.
 UNDO_CALL = "undo-"
+# Their reason is this, followed by the writer whose changes went.
+UNDO_REASON = "undo of "
+# The entries of a redo have this as their call, followed by the id of the undo that it reversed.
+REDO_CALL = "redo-"
 
 Place = tuple[int, int, int]
 """A change of a text: the first row and the end of the lines that go, 0-based, and how many take their place."""
@@ -176,6 +180,11 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     def author(self) -> Writer:
         """``writer``, marked as Git's if Git only moved lines."""
         return msgspec.structs.replace(self.writer, how="git") if self.moved else self.writer
+
+    @property
+    def is_by_key(self) -> bool:
+        """Did `undo` or `redo` write it? Such a change is in no turn."""
+        return bool(self.undone) or self.call.startswith(REDO_CALL)
 
     @property
     def is_disposable(self) -> bool:

@@ -32,6 +32,7 @@ class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
     ``session``: the id of the session that had the name. ``root``: the checkout in which it began.
     ``format``: 0 for a turn of release 0.3.0, which has only its time.
     ``histories``: if it spans several repositories, the names of their histories.
+    ``checked_out``: Git wrote other commits' files in it, as in a pull. Clean files get no entry for that.
     """
 
     agent: str
@@ -43,6 +44,7 @@ class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
     root: bytes = b""
     format: int = 0
     histories: tuple[str, ...] = ()
+    checked_out: bool = False
 
 
 _TURN = msgspec.msgpack.Decoder(Turn)
@@ -64,6 +66,13 @@ def link(store: Store, agent: str, histories: tuple[str, ...]) -> None:
     with store.transaction():
         if last := newest(store, agent):
             store.change_fact(_KIND, _key(last), msgspec.msgpack.encode(replace(last, histories=histories)))
+
+
+def note_checkout(store: Store, agent: str) -> None:
+    """Set `Turn.checked_out` of the agent's last turn."""
+    with store.transaction():
+        if last := newest(store, agent):
+            store.change_fact(_KIND, _key(last), msgspec.msgpack.encode(replace(last, checked_out=True)))
 
 
 def forget_prompts(store: Store, agent: str) -> None:

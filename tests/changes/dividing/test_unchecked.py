@@ -51,7 +51,7 @@ def test_nothing_is_said_where_nothing_is_divided(box):
 def test_force_divides_changes_that_touch(box, command):
     repo = guarded(box, UNPARSED)
     refused = box.synapse(*command)
-    assert refused.code == 1 and "--force" in refused.out + refused.err
+    assert refused.code == 1 and ("--force" in refused.text) == (command is not UNDO)
     repo.synapse(*command, "--force")
     for path, marked in UNPARSED.items():
         result = repo.git("show", f"HEAD:{path}") if command is COMMIT else repo.read(path)
@@ -66,8 +66,9 @@ def test_a_forced_commit_keeps_the_text_rules(box):
 def test_a_refused_undo_names_the_later_writers_in_an_order_that_works(box):
     repo = appended(box, ["ana", "bob", "cy"])
     repo.synapse("install")
-    refused = box.synapse(*UNDO)
-    box.done("sh", "-c", refused.out.partition("try again: ")[2].splitlines()[0])
+    for _ in ("cy", "bob"):
+        refused = box.synapse(*UNDO)
+        box.done("sh", "-c", refused.out.partition("try again: ")[2].splitlines()[0])
     assert repo.read("a b.rb") == numbered() + "step_0\n"
 
 

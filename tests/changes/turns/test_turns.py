@@ -209,7 +209,7 @@ def test_lines_that_a_turn_only_uncommitted_or_may_have_written_are_not_its_own(
     repo.run("ana", "git reset -q --soft HEAD~")
     repo.run(("ana", "bob"), "echo either >either")
     files = repo.picture()
-    assert shown(repo, "--last") == [] and "either (uncertain)" in repo.synapse("turns")
+    assert shown(repo, "--last") == [] and "either (may be another agent's)" in repo.synapse("turns")
     assert left(repo.undo("ana", last=True)) == [("either", "shared")]
     assert repo.picture() == files
     repo.undo("ana", turn=3)
@@ -489,7 +489,7 @@ def test_writers_that_have_built_on_each_other_are_told_to_undo_the_newest_turn(
         repo.begin_turn(writer)
         repo.write(writer, "a", f"send({parameters})\n")
     repo.synapse("install")
-    assert "synapse-git undo ana --last" in box.synapse("undo", "bob").out
+    assert "synapse-git undo ana --turn 2 -- a" in box.synapse("undo", "bob").out
     repo.synapse("undo", "ana", "--last")
     assert "bob's changes in a, and then try again: synapse-git undo bob -- a\n" in box.synapse("undo", "ana").out
 

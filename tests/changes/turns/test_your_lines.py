@@ -17,7 +17,7 @@ ROUTES = {
 
 
 def printed_recover(text):
-    return re.search(r"synapse-git recover .*", text)[0]
+    return re.search(r"synapse-git (recover|redo) .*", text)[0]
 
 
 @pytest.mark.parametrize("route", ROUTES)

@@ -30,3 +30,23 @@ def test_the_marked_change_is_undone_where_it_is_now_and_only_as_previewed(box, 
         type_until("y\n", "Press Enter")
     assert file.read_text() == "mine\nmine too\n" + BASE.replace("line 3", "good")
     assert "(partly undone)" in box.done("synapse-git", "turns")
+
+
+def test_the_keys_step_back_and_forward_and_a_committed_turn_is_asked_about(box, repo, claude):
+    agent = claude("first")
+    for line in ("one", "two"):
+        agent.event("UserPromptSubmit", prompt=line)
+        agent.append("src/a.py", line)
+        if line == "one":
+            agent.run("git commit -qam one")
+        agent.event("Stop")
+    with live_view(box, COLUMNS="200", LINES="40") as type_until:
+        type_until("", "Turn 2")
+        type_until("z", "Undo turn 2? [y/N]")
+        type_until("y\n", "Press Enter")
+        type_until("\nz", "as an uncommitted change? [y/N]")
+        type_until("y\n", "Press Enter")
+        assert (repo / "src/a.py").read_text() == "a = 1\n"
+        type_until("\n", "q quit")
+        type_until("Z", "Redid turn 1")
+    assert (repo / "src/a.py").read_text() == "a = 1\none\n"

@@ -24,16 +24,15 @@ def tied(box, name="plain"):
 
 
 @pytest.mark.parametrize("name", ODD_NAMES)
-def test_a_refused_undo_advises_discarding_your_edits_in_that_file_only(box, name):
+def test_a_refused_undo_advises_taking_only_your_correction_along(box, name):
     repo = tied(box, name)
     repo.synapse("install")
     box.cwd = repo.root / "src"
     refusal = box.synapse("undo", "--last").out
     assert "your edit here depends on what would be undone" in refusal
-    assert refusal.index("by hand") < refusal.index("synapse-git undo")
-    assert "+send(body, a)" in box.done("sh", "-c", advice(refusal, "by hand"))
-    box.done("sh", "-c", advice(refusal, f"discard all your own edits in src/{name},"))
-    repo.synapse("undo", "--last")
+    assert refusal.index("yourself") < refusal.index("synapse-git undo")
+    assert "+send(body, a)" in box.done("sh", "-c", advice(refusal, "yourself"))
+    box.done("sh", "-c", advice(refusal, "with your corrections"))
     assert repo.read(f"src/{name}") == "send(body)\n"
     assert repo.read("src/other") == numbered().replace("line 9", "MINE")
 
@@ -44,22 +43,20 @@ def test_the_advice_of_a_dry_run_is_a_dry_run_in_the_same_checkout(box):
     before = repo.picture()
     box.cwd = repo.root.parent
     refusal = box.synapse("undo", "--last", "--dry-run", "-C", "repo/src", "--", "plain").err
-    for sentence in ("Or discard", "anyway"):
-        shown = box.run("sh", "-c", advice(refusal, sentence)).text
-        assert "This was a dry run" in shown and "src/other" not in shown
+    shown = box.run("sh", "-c", advice(refusal, "with your corrections")).text
+    assert "This was a dry run" in shown and "src/other" not in shown
     assert repo.picture() == before
 
 
-def test_later_turns_are_undone_only_where_they_are_in_the_way(box):
+def test_a_later_turn_in_the_way_is_undone_whole_and_its_files_are_named(box):
     repo = Recorded(box, {"a": "send(body)\n"})
     for parameter in ("first", "second"):
         repo.begin_turn("ana")
         repo.write("ana", "a", f"send(body, {parameter})\n")
         repo.write("ana", parameter, f"{parameter}\n")
     repo.synapse("install")
-    box.done("sh", "-c", advice(box.synapse("undo", "--turn", "1").out, "all later ones in a,"))
-    repo.synapse("undo", "--turn", "1")
-    assert repo.status() == ["?? second"]
+    box.done("sh", "-c", advice(box.synapse("undo", "--turn", "1").out, "with turn 2, in a, first, second"))
+    assert repo.status() == []
 
 
 def test_the_previous_turn_is_offered_for_the_same_paths(box):
@@ -68,7 +65,7 @@ def test_the_previous_turn_is_offered_for_the_same_paths(box):
     repo.run("ana", "echo one >>a; echo two >>b")
     repo.begin_turn("ana")
     repo.synapse("install")
-    box.done("sh", "-c", advice(box.synapse("undo", "--last", "--", "a").out, "The previous turn"))
+    box.done("sh", "-c", advice(box.synapse("undo", "--last", "--", "a").out, "To undo turn 1"))
     assert repo.status() == [" M b"]
 
 

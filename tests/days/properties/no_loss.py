@@ -104,7 +104,7 @@ def _note_returned(day: Day, act: Act) -> None:
 
 def _check_command(day: Day, act: Act, gone: Marks) -> None:
     """An undo and its reversal are meant to remove marks, and the fourth property says which."""
-    if "undo " in act.command:
+    if "undo " in act.command or act.command.startswith(("synapse-git undo", "synapse-git redo")):
         day.exempt(Exemption.UNDONE, len(gone))
     elif gone:
         day.fail("a command lost work", marks.show(gone), act.said, act.before.paths_with(gone))

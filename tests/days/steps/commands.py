@@ -125,7 +125,7 @@ def tidy_up(day: Day, machine: Machine) -> None:
 
 def _check_advice_of_undo(day: Day, undo: Act, followed: Act) -> None:
     """The advice reverses the undo, or is to undo an earlier turn. That one may have been undone and reversed."""
-    if " --undo " in followed.command:
+    if " --undo " in followed.command or " redo " in followed.command:
         true_undos.check_reversal(day, undo, followed)
     if " -- " in followed.command:
         day.facts.given_up |= followed.removed

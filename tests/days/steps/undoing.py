@@ -140,7 +140,31 @@ def _by_an_agent(day: Day, turn: Turn) -> Act:
     return act
 
 
+def _with_the_keys(day: Day, turn: Turn) -> Act:
+    """Bare ``undo``, then ``redo``, and ``undo`` again. If it cannot tell whose turn is meant, the person names it."""
+    require(day, "undo", "--step")
+    machine, root = turn.session.machine, turn.session.root
+    is_newest = [other for other in day.facts.listed_turns if other.session.machine is machine][-1] is turn
+    is_quiet = not any(session.machine is machine for session in day.facts.open_turns)
+    is_present = turn.wrote & marks.find("".join(day.worktree(root).sources.values()))
+    if not (is_newest and is_quiet and is_present) or turn.doubtable:
+        raise Impossible
+    key = "undo"
+    if "several agents" in day.synapse(machine, root, "undo --dry-run").said:
+        key = f"undo {turn.agent} --step"
+    act = day.synapse(machine, root, key)
+    true_undos.check(day, act, turn)
+    if not act.paths:
+        return act
+    true_undos.check_reversal(day, act, day.synapse(machine, root, "redo"))
+    again = day.synapse(machine, root, key)
+    if paths := act.after.worktrees[root].differences(again.after.worktrees[root]):
+        day.fail("an undo after a redo gave other files", ", ".join(sorted(paths)), again.said, paths)
+    return again
+
+
 _FORMS = {
+    _with_the_keys: 8,
     _a_turn: 2,
     _the_last_turn: 4,
     _several_turns: 1,

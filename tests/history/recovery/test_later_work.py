@@ -1,5 +1,7 @@
 """`recover` keeps what was written after the loss."""
 
+from datetime import datetime
+
 import pytest
 
 from tests.changes.recorded import Recorded, numbered
@@ -42,3 +44,13 @@ def test_later_work_that_touches_the_lost_lines_is_replaced_only_by_force(box):
     assert refused.code == 4 and "--force" in refused.err and "by hand" in repo.read("a")
     repo.synapse("recover", "a", "--force")
     assert repo.read("a") == lost
+
+
+def test_a_directory_at_an_earlier_time_names_the_later_changes_that_it_leaves(box):
+    repo = Recorded(box, dict.fromkeys(("copied", "clean", "reverted"), "base\n"))
+    repo.write("ana", "copied", "one\n")
+    moment = datetime.now().isoformat(timespec="microseconds")
+    repo.run("ana", "sleep 0.1; echo two | tee copied clean reverted new")
+    repo.run("ana", "git restore reverted")
+    assert "not restored: clean, new\n" in repo.synapse("recover", ".", "--at", moment)
+    assert (repo.read("copied"), repo.read("clean")) == ("one\n", "two\n")

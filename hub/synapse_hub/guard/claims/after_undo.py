@@ -9,8 +9,10 @@ from collections.abc import Sequence
 
 from synapse_git.base import texts
 from synapse_git.changes.undo.request import Offer, Outcome, Request
+from synapse_git.changes.undo_key import reasons
 from synapse_git.history.lines.writers import YOU, names
 from synapse_git.history.recording.recorder import Change
+from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
@@ -44,7 +46,7 @@ class AfterUndo:
         self._claim_ends.end(here, ending)
 
     def follow_reversals(self, here: Checkout, changes: Sequence[Change]) -> None:
-        """Tell the agents whose undone changes `recover` has brought back."""
+        """Tell the agents whose undone changes `redo` or `recover` has brought back."""
         recovered = [change for change in changes if is_recovery(change.entry)]
         if recovered:
             for agent in self._writers(here, recovered):
@@ -75,6 +77,8 @@ class AfterUndo:
     def _tell(self, here: Checkout, request: Request, undone: list[str], outcome: Outcome) -> None:
         if request.actor == request.writer or not self._sessions.is_live(request.writer):
             return
+        store = self._work.checkout(here).recorder.store
+        named = [turn for turn in turns.of(store, request.writer) if turn.number in outcome.turns]
         notice = Undone(
             root=here.root,
             owner=request.writer,
@@ -82,8 +86,9 @@ class AfterUndo:
             actor=request.actor,
             turns=len(outcome.turns),
             by_number=bool(request.turn),
-            entry=self._work.checkout(here).recorder.store.newest_entry_id(),
+            entry=store.newest_entry_id(),
             committed=request.committed,
+            which=reasons.all_quoted(named, request.writer) if named and not request.last else "",
             changes=tuple((change.path, _describe(change)) for change in outcome.changes),
         )
         self._sessions.notices.post(self._sessions.listener(request.writer), notice)

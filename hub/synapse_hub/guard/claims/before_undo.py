@@ -28,7 +28,7 @@ class BeforeUndo:
         paths = self._without_exempt(agent, here, in_tree(files, here))
         if problem := self._claims.judge_edit(agent, here, paths, tells_holder=False):
             detail = ". ".join(line.strip() for line in texts.refusal(problem | {"reason": "", "fix": ""}))
-            raise Rejected(problem["reason"], detail, "Nothing was undone. Tell the user, or try again later")
+            raise Rejected(problem["reason"], detail, "Nothing was changed. Tell the user, or try again later")
         self._require(agent, self._claims.persons.questions(agent, here, paths), "SCOPE_CONFLICT")
 
     def check_removal(self, agent: str, files: Sequence[str]) -> None:
@@ -42,7 +42,7 @@ class BeforeUndo:
             ApprovalWithinCall(self._env, agent).require(questions)
         except Objection as objection:
             question, _, fix = str(objection).partition("\n")
-            raise Rejected(reason, f"Nothing was undone. {question}", fix.replace("\n", " ")) from objection
+            raise Rejected(reason, f"Nothing was changed. {question}", fix.replace("\n", " ")) from objection
 
     def _without_exempt(self, agent: str, here: Checkout, paths: list[str]) -> list[str]:
         """Leave out what the agent's session holds, and what edits have claimed here: an undo keeps their lines."""

@@ -42,6 +42,7 @@ class Undone(msgspec.Struct, frozen=True, tag="undone"):
 
     ``by_number``: the turn was named, so it need not be the last. ``entry``: the history's newest one after the undo.
     ``changes``: if only some were chosen, the path and a description of each. ``committed``: also from commits.
+    ``which``: the numbers and prompts of the turns, in words.
     """
 
     root: str
@@ -53,6 +54,7 @@ class Undone(msgspec.Struct, frozen=True, tag="undone"):
     entry: int
     changes: tuple[tuple[str, str], ...] = ()
     committed: bool = False
+    which: str = ""
 
 
 class UndoReversed(msgspec.Struct, frozen=True, tag="undo_reversed"):

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base.bounded import trim
-from synapse_git.history.storage import makers
+from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.makers import Kind, Maker
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
@@ -70,6 +70,10 @@ class Authorship:
         if agent and corrections:
             self._reports.setdefault(top(agent), []).append(f"Commit {commit[:8]} includes {corrections}.")
             trim(self._reports, _MAX_REPORTS)
+
+    def record_checkout(self, here: Checkout, agent: str) -> None:
+        """A command of the agent has had Git write the files of another commit."""
+        turns.note_checkout(self._histories.of(here).store, agent)
 
     def record(self, here: Checkout, kind: Kind, keys: Iterable[str], agent: str) -> None:
         maker = Maker(agent, self._sessions.id_of(agent), time.time())

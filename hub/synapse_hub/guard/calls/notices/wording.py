@@ -70,6 +70,8 @@ def _undone(guard: Guard, here: Checkout, notice: kinds.Undone) -> Worded:
         places = [described for path, described in notice.changes if path in paths] or places
     elif not notice.turns:
         what = "your uncommitted changes"
+    elif notice.which:
+        what = f"your changes of {notice.which}"
     elif notice.turns > 1:
         what = f"the changes of your last {notice.turns} turns"
     elif notice.by_number:

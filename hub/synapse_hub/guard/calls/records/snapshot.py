@@ -5,19 +5,23 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import takewhile
 from typing import NamedTuple
 
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.git_operation import operation_keys
 from synapse_hub.watch import other_processes
+
+_MAX_HEAD_MOVES = 20
 
 
 class Snapshot(NamedTuple):
     """``operations``: their keys, by git dir. ``processes``: None unless the command may leave a job running."""
 
     home: Checkout
+    head: str
     git_dirs: frozenset[str]
     stash: frozenset[str]
     operations: dict[str, set[str]]
@@ -29,6 +33,7 @@ class Snapshot(NamedTuple):
         home = places[0]
         return cls(
             home,
+            refs.head(home.git_dir),
             frozenset(checkout.every(home.common_dir)),
             frozenset(refs.stash(home.common_dir)),
             {here.git_dir: operation_keys(here.git_dir) for here in places if here.common_dir == home.common_dir},
@@ -56,3 +61,22 @@ class Snapshot(NamedTuple):
         authorship.record(self.home, "stash", set(refs.stash(self.home.common_dir)) - self.stash, agent)
         for git_dir, keys in self.operations.items():
             authorship.record(self.home, "rebase", operation_keys(git_dir) - keys, agent)
+        if self._has_checked_out():
+            authorship.record_checkout(self.home, agent)
+
+    def _has_checked_out(self) -> bool:
+        """Has HEAD got other files in any way but by a commit?"""
+        head = refs.head(self.home.git_dir)
+        if not (head and self.head) or head == self.head or not os.path.isdir(self.home.root):
+            return False
+        moves = refs.head_log(self.home.git_dir, _MAX_HEAD_MOVES)
+        # The version from before the call, and those that it has committed, were in the files anyway.
+        known = [self.head]
+        for move in takewhile(lambda move: move.commit != self.head, moves):
+            if move.message.startswith("commit"):
+                known.append(move.commit)
+        if head in known:
+            return False
+        trees = [f"{commit}^{{tree}}" for commit in (head, *known)]
+        tree, *known_trees = git.output(self.home.root, "rev-parse", *trees).split()
+        return tree not in known_trees

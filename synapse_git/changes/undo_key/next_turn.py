@@ -1,0 +1,102 @@
+"""Which turn a bare `undo` means. It never takes an older one by surprise. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from enum import Enum, auto
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names, agent_states, agent_tasks
+from synapse_git.changes.undo_key.turn_states import State, TurnStates
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.turns import Turn
+
+
+class Halt(Enum):
+    """Why the turn is only undone if it is named."""
+
+    EARLIER_SESSION = auto()
+    RUNNING = auto()
+    # None of its changes is an edit of the agent's in a file that Git tracks or could track.
+    NO_EDITS = auto()
+
+
+class NextTurn(NamedTuple):
+    """``passed``: the turns without changes between it and the next undone one or the end, newest first."""
+
+    turn: Turn
+    passed: Sequence[Turn] = ()
+    halt: Halt | None = None
+
+
+def among(
+    store: Store, states: TurnStates, candidates: Sequence[Turn], actor: str, env: Mapping[str, str]
+) -> NextTurn | None:
+    """The newest of ``candidates`` (oldest first) that is left to undo. ``actor``: the agent that asks, or ''."""
+    passed: list[Turn] = []
+    for turn in reversed(candidates):
+        state = states.of(turn)
+        if state is State.NO_CHANGES:
+            passed.append(turn)
+        elif state is State.UNDONE:
+            passed.clear()  # the press that undid this turn has named them
+        elif turn.session != (session_of(store, actor, env) if actor else candidates[-1].session):
+            return NextTurn(turn, passed, Halt.EARLIER_SESSION)
+        elif state is not State.CHANGES:
+            return NextTurn(turn, passed, Halt.NO_EDITS)
+        elif _is_running(turn, env):
+            return NextTurn(turn, passed, Halt.RUNNING)
+        else:
+            return NextTurn(turn, passed)
+    return None
+
+
+def for_person(store: Store, states: TurnStates, env: Mapping[str, str]) -> list[NextTurn]:
+    """The next turn of each agent that may be meant: the latest with one left, and those that ran beside it."""
+    by_agent = sorted(turns.by_agent(store).values(), key=lambda own: own[-1].start, reverse=True)
+    found: list[NextTurn] = []
+    latest_start = 0.0
+    for own in by_agent:
+        agent = own[-1].agent
+        if found and agent_names.had_ended(agent, latest_start, env):
+            continue
+        step = among(store, states, own, "", env)
+        if step is None:
+            continue
+        if own is not by_agent[0] and agent_names.had_ended(agent, _start_of_last_session(by_agent[0]), env):
+            step = step._replace(halt=Halt.EARLIER_SESSION)
+        found.append(step)
+        latest_start = latest_start or own[-1].start
+    present = [step for step in found if step.halt is not Halt.EARLIER_SESSION]
+    return present or found[:1]
+
+
+def before(store: Store, states: TurnStates, turn: Turn) -> Iterator[Turn]:
+    """The agent's earlier turns with edits that are not undone, newest first."""
+    for earlier in reversed(turns.of(store, turn.agent)):
+        if earlier.number < turn.number and states.of(earlier) is State.CHANGES:
+            yield earlier
+
+
+def session_of(store: Store, agent: str, env: Mapping[str, str]) -> str:
+    """The `Turn.session` of a running agent. In a repository other than its own, its present turn may be missing."""
+    name = agent.partition(agent_names.SUBAGENT)[0]
+    for session in agent_names.sessions(env):
+        if session.name == name and session.id:
+            return session.id
+    newest = turns.newest(store, agent)
+    return newest.session if newest else ""
+
+
+def _is_running(turn: Turn, env: Mapping[str, str]) -> bool:
+    if turn.end != math.inf or agent_states.read(env).of(turn.agent).state != "working":
+        return False
+    # It may be working on a later prompt, which has not written in this repository.
+    task = agent_tasks.of(env, turn.agent)
+    return task is not None and task.turn_start <= turn.start
+
+
+def _start_of_last_session(own: Sequence[Turn]) -> float:
+    return min(turn.start for turn in own if turn.session == own[-1].session)

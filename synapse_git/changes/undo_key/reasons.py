@@ -1,0 +1,83 @@
+"""Words that the command and the page share: which turns are meant, and why a change stays."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.base import texts
+from synapse_git.changes.undo.request import Left
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.storage.turns import Turn
+
+_PROMPT_CHARACTERS = 60
+_QUOTED_PROMPTS = 8
+_FIXED = {
+    "unconfirmed": "it changed during a call that may not have run yet. Try again later, or add --force",
+    "inherited": "some of it is adopted. If an ended session wrote that, name the file; otherwise ask the user",
+    "no_copy": "the history has no copy of it (too large, or excluded). To undo it permanently, add --force",
+    "conflict": "it has an unresolved conflict",
+    "committed": "the change is committed",
+    "submodule": "it is a submodule",
+    "written_again": "its lines were since removed and rewritten, for example by a stash or a later turn",
+}
+
+
+def numbered(numbers: Sequence[int]) -> str:
+    """``turn 2``, ``turns 2 to 4`` or ``turns 2, 3 and 5``, for ascending numbers."""
+    *others, last = numbers
+    if not others:
+        return f"turn {last}"
+    if last - others[0] == len(others) > 1:
+        return f"turns {others[0]} to {last}"
+    return f"turns {', '.join(map(str, others))} and {last}"
+
+
+def quoted(turn: Turn, writer: str = "") -> str:
+    """``turn 2 of claude-1 ("add a limit")``. ``writer``: a subagent, if only its part is meant."""
+    return all_quoted([turn], writer or turn.agent)
+
+
+def all_quoted(some: Sequence[Turn], writer: str) -> str:
+    """`quoted` for one or more turns, oldest first."""
+    name = f"{numbered([turn.number for turn in some])} of {texts.said(writer)}"
+    prompts = [f'"{texts.said(turn.prompt, most=_PROMPT_CHARACTERS)}"' for turn in some if turn.prompt]
+    return f"{name} ({texts.few(prompts, _QUOTED_PROMPTS)})" if prompts else name
+
+
+def why(place: Left, writer: str, reader: str = "") -> str:
+    """Why the undo of ``writer`` leaves this place. ``reader``: the agent that reads it, '' for the person."""
+    detail = texts.said(place.detail, most=None)
+    if place.why == "unverified":
+        return f"{detail}. Edit it by hand, or add --force and check the result"
+    if place.why == "shared":
+        return f"some of it is also by {_others(place, writer, reader) or 'somebody else'}"
+    if place.why != "built_on":
+        return _FIXED.get(place.why, detail)
+    sentence = f"{_edit(place, writer, reader)} depends on what would be undone"
+    return f"{sentence} ({detail})" if detail else sentence
+
+
+def _edit(place: Left, writer: str, reader: str) -> str:
+    if any(name.endswith(f" or {YOU}") for name in place.writers) and not place.turns:
+        return "an edit here that may be the user's" if reader else "an edit here that may be yours"
+    others = _others(place, writer, reader)
+    if others == YOU:
+        return "your edit here"
+    if others:
+        return f"an edit by {others} here"
+    return "another change here"
+
+
+def _others(place: Left, writer: str, reader: str) -> str:
+    names = [f"turn {number}" for number in place.turns]
+    for name in place.writers:
+        if name == writer and place.turns:
+            continue
+        if name.endswith(f" or {YOU}"):
+            if YOU not in place.writers:
+                names.append("perhaps the user" if reader else "perhaps you")
+        elif name == YOU and reader:
+            names.append("the user")
+        else:
+            names.append(texts.said(name))
+    return " and ".join(dict.fromkeys(names))

@@ -1,0 +1,31 @@
+"""What is asked of a redo, and what it answers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+
+class RedoRequest(NamedTuple):
+    """``id``: of the undo to reverse. ``actor``: the agent that asks, '' for the person."""
+
+    id: str
+    actor: str = ""
+    dry_run: bool = False
+
+
+class Blocked(NamedTuple):
+    path: str
+    why: str
+
+
+class Redone(NamedTuple):
+    """``paths``: the files that were written, or would be. If any is ``blocked``, there are none.
+
+    ``first``: the id of a later undo of a blocked file, which has to be reversed first. ``patch``: for a dry run.
+    """
+
+    paths: Sequence[str] = ()
+    blocked: Sequence[Blocked] = ()
+    first: str = ""
+    patch: bytes = b""

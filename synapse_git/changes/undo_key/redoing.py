@@ -1,0 +1,174 @@
+"""Reverse one undo, in all of its files or in none. Later edits stay, and each line gets its writer back."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, sqlite_files, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo_key import standing_undos
+from synapse_git.changes.undo_key.redo_request import Blocked, Redone, RedoRequest
+from synapse_git.changes.undo_key.standing_undos import StandingUndo
+from synapse_git.changes.work import patches, worktree_files
+from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.history.lines.writers import PERSON, Cause, Writer
+from synapse_git.history.recording.checkout.reading import Reading
+from synapse_git.history.recording.checkout.working_tree import git_mode
+from synapse_git.history.recording.losses import pending_recoveries
+from synapse_git.history.recording.recorder import CauseOf, Change, Recorder
+from synapse_git.history.recovery import backups, databases
+from synapse_git.history.recovery.reversal import Reversals
+from synapse_git.history.storage import replacing, versions
+from synapse_git.history.storage.records import REDO_CALL, Copy
+from synapse_git.history.storage.replacing import Changed, Replacer, Snapshot
+from synapse_git.history.storage.store import Status
+from synapse_git.history.storage.versions import Version
+
+
+class _Write(NamedTuple):
+    """The file ``standing``, of which the history has a copy, becomes ``version``, whose content is ``target``."""
+
+    version: Version
+    standing: Snapshot
+    target: Blob
+
+
+def redo(recorder: Recorder, request: RedoRequest, cause_of: CauseOf) -> tuple[Redone, list[Change]]:
+    """Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
+
+    ``cause_of``: for other writers' changes. Raises: CheckoutError.
+    """
+    work = Work.of(recorder)
+    undos = standing_undos.find(work.store, work.worktree)
+    undo = standing_undos.named(undos, request.id)
+    later = undos[: undos.index(undo)]
+    writes, blocked = _plan(work, undo, later)
+    if blocked:
+        return Redone(blocked=blocked, first=_newest_in(later, [file.path for file in blocked])), []
+    paths = sorted(write.version.path for write in writes)
+    if request.dry_run:
+        return Redone(paths, patch=_patch(work, writes)), []
+    # Announced first, so that the lines also get their writers back if the hub is killed before it records them.
+    pending_recoveries.announce(work.store, [write.version for write in writes])
+    try:
+        if failure := _write_all(work, writes):
+            return Redone(blocked=[failure]), []
+        changes = _record(recorder, request, paths, cause_of)
+    finally:
+        pending_recoveries.withdraw(work.store)
+    work.store.set_status([stored.id for stored in undo.entries], Status.CLOSED)
+    return Redone(paths), changes
+
+
+def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tuple[list[_Write], list[Blocked]]:
+    reversals = Reversals(work.store, work.tree.objects)
+    writes, blocked = [], []
+    for stored in undo.entries:
+        taken = versions.before(work.store, work.tree.root, stored)
+        try:
+            if not reversals.is_back(taken):
+                writes.append(_plan_file(work, reversals, taken, undo))
+            elif _newest_in(later, [taken.path]):  # the file only looks the same, since more was undone
+                blocked.append(Blocked(taken.path, "a later undo has changed the same lines"))
+        except CheckoutError as error:
+            blocked.append(Blocked(taken.path, str(error)))
+        except OSError as error:
+            blocked.append(Blocked(taken.path, error.strerror or str(error)))
+    return writes, blocked
+
+
+def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingUndo) -> _Write:
+    """Raises: CheckoutError, with the reason why it cannot come back; OSError."""
+    if not taken.is_kept or taken.copy.outdated:
+        raise CheckoutError("no copy of it was kept")
+    result = reversals.of(taken)
+    if result is None:
+        raise CheckoutError("it has changed at the same place since the undo")
+    standing = Snapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
+    if taken.left and taken.left.mode and not standing.mode:
+        raise CheckoutError("it was deleted after the undo")
+    if standing.mode and standing.blob != result.replaces:
+        raise Changed
+    has_log = any(result.path + suffix not in undo.paths for suffix in databases.standing_logs(result.full))
+    if has_log and sqlite_files.is_database(result.full):
+        raise CheckoutError("this database has changes in its log. Stop the program that uses it")
+    content = result.load() if result.copy.mode else b""
+    if content is None:
+        raise CheckoutError("its copy is damaged or was erased")
+    if standing.mode:
+        backups.keep(work.store.blobs, result.full, standing)
+    return _Write(result, standing, Blob(git_mode(result.copy.mode), content))
+
+
+def _newest_in(undos: Sequence[StandingUndo], paths: Sequence[str]) -> str:
+    """The id of the first of ``undos`` that has changed one of these files, or ''."""
+    return next((undo.id for undo in undos if not set(paths).isdisjoint(undo.paths)), "")
+
+
+def _patch(work: Work, writes: Sequence[_Write]) -> bytes:
+    """Ignored and hidden files may hold secrets, so they are left out."""
+    ignored = work.tree.ignored([write.version.path for write in writes])
+    sides = {}
+    for version, standing, target in writes:
+        if version.path not in ignored and not work.is_hidden(version.path):
+            sides[version.path] = _content(work, standing), target
+    return patches.between(work.tree, sides, patches.TO_READ)
+
+
+def _write_all(work: Work, writes: Sequence[_Write]) -> Blocked | None:
+    """If one file fails, the others are put back. Deletions come first, since a directory may replace a file."""
+    written: list[_Write] = []
+    with Replacer(work.store.folder) as replacer:
+        for write in sorted(writes, key=lambda write: bool(write.target.mode)):
+            try:
+                _replace(work, replacer, write.version.path, write.standing, write.target, write.version.copy)
+            except OSError as error:
+                _put_back(work, replacer, written)
+                return Blocked(write.version.path, error.strerror or str(error))
+            written.append(write)
+    return None
+
+
+def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write]) -> None:
+    """Raises: CheckoutError, which names the files that stay redone."""
+    staying = []
+    for version, earlier, _ in reversed(written):
+        try:
+            standing = replacing.snapshot(version.full)
+            if standing.blob != version.copy.blob:
+                raise Changed
+            _replace(work, replacer, version.path, standing, _content(work, earlier), Copy(earlier.mode))
+        except OSError:
+            staying.append(repo_paths.show(version.path))
+    if staying:
+        raise CheckoutError(f"the redo has failed halfway, after it wrote {texts.few(staying)}. Run it again")
+
+
+def _replace(work: Work, replacer: Replacer, path: str, standing: Snapshot, target: Blob, model: Copy) -> None:
+    if target.mode:
+        worktree_files.write(replacer, work.tree, path, standing, target, model)
+    else:
+        worktree_files.delete(replacer, work.tree, path, standing)
+
+
+def _content(work: Work, kept: Snapshot) -> Blob:
+    if not kept.mode:
+        return Blob(0, b"")
+    return Blob(git_mode(kept.mode), work.store.blobs.get(kept.blob))
+
+
+def _record(recorder: Recorder, request: RedoRequest, paths: Sequence[str], cause_of: CauseOf) -> list[Change]:
+    actor = Writer((request.actor,)) if request.actor else PERSON
+    written = set(paths)
+
+    def cause(reading: Reading) -> Cause:
+        if reading.path in written:
+            return Cause(actor, REDO_CALL + request.id, "redo", restores=True)
+        return cause_of(reading)
+
+    changes = []
+    for batch in index.batches(paths):
+        changes += recorder.record(batch, cause, batch)
+    return changes

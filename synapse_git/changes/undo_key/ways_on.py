@@ -1,0 +1,270 @@
+"""Work out what can be done about an undo that is refused or incomplete. The command and the page both ask here.
+
+The request is widened by what is in its way, until a dry run succeeds. So every way that is offered has been planned.
+"""
+
+from __future__ import annotations
+
+import glob
+import math
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
+from synapse_git.changes.turns import review
+from synapse_git.changes.undo.request import Left, Outcome, Request
+from synapse_git.changes.undo_key import reasons
+from synapse_git.changes.work import line_writers
+from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.storage import turns
+
+Attempt = Callable[[Request], Outcome]
+"""Runs an undo in the checkout. It is only given dry runs."""
+
+# After this many dry runs, all later turns are taken at once: a long chain of them would need one run for each.
+_MAX_SINGLE_STEPS = 4
+_MAX_ATTEMPTS = 9
+_NAMED_FILES = 5
+
+
+class Way(NamedTuple):
+    """An undo that would work. If only the person may run it, ``request`` has no actor.
+
+    ``question``: asks whether to run it. ``advice``: introduces its command. ``plan``: its dry run.
+    ``is_first_step``: it only clears the way, and the refused undo has to be repeated.
+    """
+
+    request: Request
+    question: str
+    advice: str
+    plan: Outcome
+    is_first_step: bool = False
+
+
+class StakedLine(NamedTuple):
+    """A line that depends on what would be undone. ``text`` is the user's, and not escaped."""
+
+    path: str
+    line: int
+    text: str
+
+
+class WaysOn(NamedTuple):
+    """``comment``: asks the agent to take the turn out; '' unless its later turns have built on it."""
+
+    ways: list[Way]
+    at_stake: list[StakedLine]
+    comment: str = ""
+
+
+def is_complete(outcome: Outcome) -> bool:
+    """Is nothing in the way, not even a commit? That also holds if there is nothing to undo."""
+    return not outcome.refused and not _left_as(outcome, "committed")
+
+
+def changed_paths(outcome: Outcome) -> list[str]:
+    """The files that were undone, or would be."""
+    return [file.path for file in (outcome.preview or outcome).done]
+
+
+def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> WaysOn:
+    """``outcome``: of ``request``, or of its dry run. Raises: what ``attempt`` does."""
+    request = _repeatable(request, outcome)
+    ways, met = [], list(outcome.left)
+    if not is_complete(outcome):
+        way, met = _widen_until_it_works(work, request, outcome, attempt)
+        if way := way or _builder_first(work, request, outcome, attempt):
+            ways.append(way)
+    if not outcome.refused and (rest := _take_what_was_spared(request, outcome, attempt)):
+        ways.append(rest)
+    return WaysOn(ways, _lines_at_stake(work, met, ways), _comment(work, request, outcome, met))
+
+
+def _repeatable(request: Request, outcome: Outcome) -> Request:
+    """The request in a form that means the same later. Force was given for other changes, so it is not passed on."""
+    request = request._replace(force=False, dry_run=False, lists_changes=False, changes=())
+    if request.last:
+        request = request._replace(last=False, turn=outcome.turns[0])
+    if outcome.done and request.lines:  # other lines have those numbers now
+        request = request._replace(lines=(), pathspecs=_pathspecs(outcome.left))
+    return request
+
+
+def _widen_until_it_works(
+    work: Work, asked: Request, refusal: Outcome, attempt: Attempt
+) -> tuple[Way | None, list[Left]]:
+    """Also returns all that was in the way."""
+    request, outcome, met = asked, refusal, list(refusal.left)
+    for step in range(_MAX_ATTEMPTS):
+        wider = _with_obstacles(request, outcome, all_later=step >= _MAX_SINGLE_STEPS)
+        if wider == request:
+            wider = _with_wider_scope(work, request, outcome)
+        if wider == request and not (step == 0 and refusal.changes):  # chosen hunks were dropped: try without them
+            break
+        request = wider
+        outcome = attempt(request._replace(dry_run=True))
+        met += outcome.left
+        if is_complete(outcome) and changed_paths(outcome):
+            if request.with_doubtful and not asked.with_doubtful:
+                request, outcome = _sparing_unrelated_files(work, request, outcome, met, attempt)
+            return _describe(asked, refusal, request, outcome), met
+    return None, met
+
+
+def _with_obstacles(request: Request, outcome: Outcome, *, all_later: bool) -> Request:
+    """Take along what ``outcome`` names. The person's lines come last, since they may go with a later turn anyway."""
+    if _left_as(outcome, "committed") and outcome.turns and not request.committed:
+        return request._replace(committed=True)
+    if not outcome.refused:
+        return request
+    numbers, builders = set(outcome.turns), set[str]()
+    for place in outcome.left:
+        numbers.update(place.turns)
+        if place.why in ("built_on", "shared"):
+            builders.update(place.writers)
+    if outcome.turns and numbers != set(outcome.turns):
+        if all_later:
+            return request._replace(turn=0, turns=(), since=min(numbers))
+        return request._replace(turn=0, since=0, turns=tuple(sorted(numbers)))
+    if f"{request.writer} or {YOU}" in builders and not request.with_doubtful:
+        return request._replace(with_doubtful=True, actor="")
+    if YOU in builders and outcome.turns:
+        return request._replace(with_corrections=True, actor="")
+    return request
+
+
+def _with_wider_scope(work: Work, request: Request, outcome: Outcome) -> Request:
+    """Where nothing else helps: whole files for lines, then the files of the obstacles, then all later turns."""
+    if not outcome.refused:
+        return request
+    if request.lines:
+        return request._replace(lines=())
+    if outside := [place for place in outcome.left if not matches(place.path, request.pathspecs)]:
+        return request._replace(pathspecs=[*request.pathspecs, *_pathspecs(outside)])
+    newest = turns.newest(work.store, request.writer)
+    if outcome.turns and newest and newest.number > outcome.turns[0]:
+        return request._replace(turn=0, turns=(), since=outcome.turns[0])
+    return request
+
+
+def _sparing_unrelated_files(
+    work: Work, request: Request, plan: Outcome, met: Sequence[Left], attempt: Attempt
+) -> tuple[Request, Outcome]:
+    """Leave out the files that may be all the person's, and are not in the way."""
+    unrelated = {place.path for place in met if place.why == "doubtful"}
+    unrelated -= {place.path for place in met if place.why != "doubtful"}
+    since = review.find(work.store, request.writer, plan.turns[0]).start if plan.turns else 0.0
+    unrelated -= {stored.path for stored in review.entries_of(work.store, request.writer, since, math.inf)}
+    needed = [glob.escape(path) for path in changed_paths(plan) if path not in unrelated]
+    if not unrelated or not needed or request.lines:
+        return request, plan
+    narrower = request._replace(pathspecs=needed)
+    narrower_plan = attempt(narrower._replace(dry_run=True))
+    if not is_complete(narrower_plan):
+        return request, plan
+    return narrower, narrower_plan
+
+
+def _describe(asked: Request, refusal: Outcome, request: Request, plan: Outcome) -> Way:
+    """Name all that ``request`` takes beyond what was asked, so that one yes can cover it."""
+    extras = []
+    if later := sorted(set(plan.turns) - set(refusal.turns)):
+        extras.append(reasons.numbered(later))
+    has_more_lines = bool(refusal.changes) and not plan.changes
+    has_more_files = bool(asked.pathspecs) and set(request.pathspecs) > set(asked.pathspecs)
+    if has_more_lines or has_more_files:
+        extras.append("its other changes")
+    if request.with_doubtful and not asked.with_doubtful:
+        extras.append("the changes that may be the user's" if asked.actor else "the changes that may be yours")
+    if request.with_corrections and not asked.with_corrections:
+        extras.append("the user's corrections" if asked.actor else "your corrections")
+    if not extras:
+        question = "Take it out as an uncommitted change?"
+        return Way(request, question, "To take out what is committed, as an uncommitted change", plan)
+    action = f"it together with {' and '.join(extras)}, in {_files(plan)}"
+    if request.committed and not asked.committed:
+        action += ", as an uncommitted change"
+    return Way(request, f"Undo {action}?", f"To undo {action}", plan)
+
+
+def _builder_first(work: Work, request: Request, refusal: Outcome, attempt: Attempt) -> Way | None:
+    """Undo another agent's changes in the files where they are in the way."""
+    if request.actor:
+        return None
+    conflicts = _left_as(refusal, "built_on")
+    builders = {name for place in conflicts for name in place.writers}
+    for name in sorted(builders - {request.writer}):
+        if name.rpartition(" or ")[2] == YOU:
+            continue
+        everything = Request(name, pathspecs=_pathspecs([place for place in conflicts if name in place.writers]))
+        candidates = {f"all of {texts.said(name)}'s changes": everything}
+        if newest := turns.newest(work.store, name):  # the two may have built on each other
+            candidates[reasons.quoted(newest, name)] = everything._replace(turn=newest.number)
+        for what, first in candidates.items():
+            plan = attempt(first._replace(dry_run=True))
+            if changed_paths(plan):
+                action = f"{what} in {_files(plan)}"
+                advice = f"Or undo {action}, and then try again"
+                return Way(first, f"First undo {action}?", advice, plan, is_first_step=True)
+    return None
+
+
+def _take_what_was_spared(request: Request, outcome: Outcome, attempt: Attempt) -> Way | None:
+    """The person can also undo what may be their own, and what an agent has adopted."""
+    doubtful = _left_as(outcome, "doubtful")
+    spared = [*doubtful, *_left_as(outcome, "inherited")]
+    if not spared:
+        return None
+    rest = request._replace(actor="", pathspecs=_pathspecs(spared), lines=(), with_doubtful=bool(doubtful))
+    plan = attempt(rest._replace(dry_run=True))
+    if not changed_paths(plan):
+        return None
+    return Way(rest, f"Undo the changes in {_files(plan)} too?", "To undo them too", plan)
+
+
+def _lines_at_stake(work: Work, met: Sequence[Left], ways: Sequence[Way]) -> list[StakedLine]:
+    """The lines of the conflicts, and every correction that would go."""
+    numbers = defaultdict[str, set[int]](set)
+    for place in met:
+        if place.line and place.why in ("built_on", "shared"):
+            numbers[place.path].update(range(place.line, place.line + max(len(place.lines), 1)))
+    for way in ways:
+        for path, first, last in way.plan.corrections:
+            numbers[path].update(range(first, last + 1))
+    staked = []
+    for path in sorted(numbers):
+        with suppress(UsageError):  # it is deleted, or no text
+            for number, text in enumerate(line_writers.lines_of(work.tree.full(path)), 1):
+                if number in numbers[path] and text.strip():
+                    staked.append(StakedLine(path, number, text))
+    return staked
+
+
+def _comment(work: Work, request: Request, outcome: Outcome, met: Sequence[Left]) -> str:
+    if len(outcome.turns) != 1 or not any(place.turns for place in met):
+        return ""
+    turn = review.find(work.store, request.writer, outcome.turns[0])
+    what = reasons.quoted(turn)
+    places = [f"{repo_paths.show(lines.path)}:{lines.first}-{lines.last}" for lines in request.lines]
+    if places := places or [*map(repo_paths.show, request.pathspecs)]:
+        what += f" in {texts.few(places, _NAMED_FILES)}"
+    return (
+        f"Take out the changes of {what}, and keep the work of the later turns. They have built on it, so edit the "
+        f"files yourself. To see the changes: synapse-git diff {texts.shell(request.writer)} --turn {turn.number}"
+    )
+
+
+def _left_as(outcome: Outcome, why: str) -> list[Left]:
+    return [place for place in outcome.left if place.why == why]
+
+
+def _pathspecs(places: Sequence[Left]) -> list[str]:
+    return sorted({glob.escape(place.path) for place in places})
+
+
+def _files(plan: Outcome) -> str:
+    return texts.few([*map(repo_paths.show, changed_paths(plan))], _NAMED_FILES)

@@ -1,0 +1,160 @@
+"""``redo``: reverse an undo. The hub does it, since it records the history."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import click
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED
+from synapse_git.changes.undo_key import next_turn, reasons, standing_undos
+from synapse_git.changes.undo_key.redo_request import Blocked, Redone
+from synapse_git.changes.undo_key.standing_undos import StandingUndo
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.cli.common import output, pager, work_access
+from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.command_lines import CommandLine
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.history_access import current_directory
+from synapse_git.cli.review.undo_call import UndoCall
+from synapse_git.cli.review.undo_questions import Declined
+from synapse_git.cli.review.undo_report import limited
+from synapse_git.history.storage import turns
+
+
+@command()
+@click.argument("undo_id", metavar="[ID]", required=False, type=text)
+@click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
+def redo(context: Context, undo_id: str | None, dry_run: bool) -> int:
+    """Bring back what `undo` took out.
+
+    It reverses the newest undo that still stands. Run it again for the one before. Your edits since then stay. If one
+    of them is in the way, no file is changed, and the exit status is 1.
+
+    Once a later turn has changed files, or on another branch, it needs the ID that `undo` has printed, and tells you
+    that. Without ID, an agent reverses only its own undos.
+    """
+    _leave_deleted_directory(context)
+    options = ["--dry-run"] if dry_run else []
+    typed = CommandLine(["redo", *options], directory=context.directory_option)
+    with work_access.open_work(context) as work:
+        undos = [undo for undo in standing_undos.find(work.store) if os.path.lexists(f"{undo.root}/.git")]
+        try:
+            undo = _named(undos, undo_id) if undo_id else _newest(context, work, undos, typed)
+        except Declined as declined:
+            if context.json:
+                output.structure({"id": undo_id, "redone": [], "blocked": [], "refused": True, "detail": str(declined)})
+            else:
+                output.message(str(declined))
+            return declined.exit_status
+        work_access.check_outside_sandbox(context, work, typed.adding(undo.id))
+        work = work_access.one_of(context, work, [undo.root], "the files of that undo", typed)
+        body = {"id": undo.id, "agent": work_access.acting_agent(context), "dry_run": dry_run}
+        answer = UndoCall(context, work).post("/v2/redo", body)
+        redone = _read(answer)
+        if context.json:
+            output.structure(_document(undo, answer, dry_run=dry_run) | work_access.worktree_document(context, work))
+        elif not redone.paths:
+            output.message("\n".join(_refusal(context, work, undo, redone, typed)))
+        else:
+            _print(context, work, undo, redone, dry_run=dry_run)
+    return 0 if redone.paths else EXIT_REFUSED
+
+
+def _leave_deleted_directory(context: Context) -> None:
+    """The undo may have removed the directory in which it was typed. Raises: CheckoutError."""
+    directory = current_directory(context)
+    if not os.path.isdir(directory):
+        context.directory_option = next(filter(os.path.isdir, repo_paths.upwards(directory)), "/")
+
+
+def _named(undos: Sequence[StandingUndo], undo_id: str) -> StandingUndo:
+    """Raises: Declined."""
+    for undo in undos:
+        if undo.id == undo_id:
+            return undo
+    message = f"Nothing to redo: no undo with the ID {texts.said(undo_id)} stands in this repository."
+    for undo in undos:
+        if undo_id in map(str, undo.turns):
+            raise Declined(f"{message} For turn {undo_id} of {texts.said(undo.writer)}: synapse-git redo {undo.id}")
+    raise Declined(message)
+
+
+def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: CommandLine) -> StandingUndo:
+    """Raises: Declined."""
+    if not undos:
+        raise Declined("Nothing to redo.")
+    actor = work_access.acting_agent(context)
+    own = _of_session(context, work, undos, actor) if actor else undos
+    if not own:
+        message = "Nothing to redo: no undo of yours stands."
+        if work_access.may_act_for(context, work, undos[0].writer):
+            subject = _subject(context, work, undos[0])
+            message += f"\nIf the user asks you to bring back {subject}: {typed.adding(undos[0].id)}"
+        raise Declined(message)
+    undo = own[0]
+    if why := standing_undos.why_outdated(work.store, undo):
+        raise Declined(
+            f"Nothing was redone: the last undo took out {_subject(context, work, undo)}, but {why}.\n"
+            f"To bring it back anyway: {typed.adding(undo.id)}"
+        )
+    return undo
+
+
+def _of_session(context: Context, work: Work, undos: Sequence[StandingUndo], actor: str) -> list[StandingUndo]:
+    """An earlier session may have had the agent's name."""
+    session = next_turn.session_of(work.store, actor, context.hub)
+    starts = [turn.start for turn in turns.of(work.store, actor) if turn.session == session]
+    began = min(starts, default=0.0)
+    return [undo for undo in undos if undo.actor and agent_names.related(undo.actor, actor) and undo.at >= began]
+
+
+def _read(answer: Mapping[str, Any]) -> Redone:
+    return Redone(
+        paths=[*map(repo_paths.from_wire, answer["redone"])],
+        blocked=[Blocked(repo_paths.from_wire(row["path"]), row["why"]) for row in answer["blocked"]],
+        first=answer["first"] or "",
+        patch=repo_paths.to_bytes(repo_paths.from_wire(answer.get("patch", ""))),
+    )
+
+
+def _document(undo: StandingUndo, answer: Mapping[str, Any], *, dry_run: bool) -> dict[str, object]:
+    document = {"id": undo.id, "writer": undo.writer, "turns": undo.turns, "refused": not answer["redone"]}
+    document |= {key: answer[key] for key in ("redone", "blocked", "first")}
+    if dry_run:
+        document |= {"dry_run": True, "patch": answer["patch"]}
+    return document
+
+
+def _subject(context: Context, work: Work, undo: StandingUndo) -> str:
+    if undone := [turn for turn in turns.of(work.store, undo.writer) if turn.number in undo.turns]:
+        return reasons.all_quoted(undone, undo.writer)
+    return f"changes by {work_access.called(context, undo.writer)}"
+
+
+def _print(context: Context, work: Work, undo: StandingUndo, redone: Redone, *, dry_run: bool) -> None:
+    subject = _subject(context, work, undo)
+    files = "\n".join(limited([f"  {repo_paths.show(path)}" for path in redone.paths]))
+    if dry_run:
+        pager.show(redone.patch, work.tree.root, context.env)
+        output.message(f"Would redo {subject}:\n{files}\nThis was a dry run. Nothing was changed.")
+    else:
+        output.result(f"Redid {subject}:\n{files}")
+
+
+def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, typed: CommandLine) -> list[str]:
+    subject = _subject(context, work, undo)
+    if not redone.blocked:
+        return [f"Nothing to redo: the files have {subject} already."]
+    lines = [f"Cannot redo {subject}. Nothing was changed:"]
+    lines += limited([f"  {repo_paths.show(path)}: {why}" for path, why in redone.blocked])
+    if redone.first:
+        lines.append(f"A later undo has changed the same files. Reverse that one first: {typed.adding(redone.first)}")
+    else:
+        recover = f"synapse-git recover {work_access.typed_path(work.tree.root)} --undo {undo.id}"
+        lines.append(f"To bring back what fits, and see how to merge the rest: {recover}")
+    return lines

@@ -1,0 +1,132 @@
+"""What `undo` asks the person on a terminal. The default is always no."""
+
+from __future__ import annotations
+
+from synapse_git.agents import comment_delivery, comments
+from synapse_git.agents.comments import Comment
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import EXIT_REFUSED
+from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo_key import reasons, ways_on
+from synapse_git.changes.undo_key.ways_on import Way, WaysOn
+from synapse_git.cli.common import confirmation, output
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.review.undo_call import UndoCall
+from synapse_git.cli.review.undo_report import UndoReport, limited
+
+_SHOWN_GUESSES = 20
+
+
+class Declined(Exception):
+    """Nothing is to be undone. The message says what has happened instead."""
+
+    def __init__(self, message: str = "Nothing was changed.", exit_status: int = EXIT_REFUSED) -> None:
+        super().__init__(message)
+        self.exit_status = exit_status
+
+
+def may_ask(context: Context, request: Request) -> bool:
+    if request.actor or request.dry_run or context.json:
+        return False
+    return confirmation.is_interactive()
+
+
+def about_obstacles(call: UndoCall, request: Request, *, passes_an_answer: bool) -> Request:
+    """Ask at most once, about all that is in the way. Returns the request to run. Raises: Declined.
+
+    ``passes_an_answer``: the last turn only answered, and ``request`` is for an earlier one.
+    """
+    plan = call.plan(request)
+    report = UndoReport(call.context, call.work, request, plan)
+    if not ways_on.is_complete(plan):
+        found = ways_on.find(call.work, request, plan, call.plan)
+        if _way_past_obstacles(found) or found.comment:
+            return _choose_way(call, report, found)
+    paths = ways_on.changed_paths(plan)
+    if paths and passes_an_answer:
+        _mention_guesses(request, plan)
+        if not confirmation.confirm(f"Undo {report.subject}, in {output.listed(paths)}?"):
+            raise Declined
+        return request
+    return _about_guesses(request, plan)
+
+
+def about_your_saves(call: UndoCall, request: Request) -> Request:
+    """Ask about the changes that are not the writer's for certain. Returns the request to run."""
+    plan = call.plan(request)
+    request = _about_guesses(request, plan)
+    if doubtful := [place for place in plan.left if place.why == "doubtful"]:
+        output.message("\n".join(UndoReport(call.context, call.work, request, plan).places(doubtful)))
+        request = request._replace(with_doubtful=confirmation.confirm("Undo these changes too?"))
+    return request
+
+
+def _way_past_obstacles(found: WaysOn) -> Way | None:
+    return next((way for way in found.ways if not way.is_first_step and ways_on.is_complete(way.plan)), None)
+
+
+def _choose_way(call: UndoCall, report: UndoReport, found: WaysOn) -> Request:
+    way, agent = _way_past_obstacles(found), texts.said(report.request.writer)
+    _show_obstacles(report, found, way)
+    if way is None:
+        answer = "a" if confirmation.confirm(f"Ask {agent} to take it out?") else ""
+    elif found.comment:
+        answer = confirmation.choose(f"{way.question} Or ask {agent} to take it out (a)?", ("yes", "ask"))
+    else:
+        answer = confirmation.choose(way.question, ("yes",))
+    if answer == "a":
+        raise Declined(_ask_agent(call, report, found), exit_status=0)
+    if way is None or answer != "y":
+        raise Declined
+    # The yes covers the lines that were shown, and no others.
+    if call.plan(way.request).preview != way.plan.preview:
+        raise Declined("The files were edited while you were asked. Nothing was changed. Run it again.")
+    return way.request
+
+
+def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
+    plan = report.outcome
+    subject = report.subject[0].upper() + report.subject[1:]
+    if plan.refused:
+        lines = [f"{subject} cannot be undone alone:", *report.places(plan.left)]
+    else:
+        committed = sorted({place.path for place in plan.left if place.why == "committed"})
+        lines = [f"{subject} has committed changes in {output.listed(committed)}."]
+    if found.at_stake:
+        lines.append("These lines depend on it:")
+    rows = []
+    for path, number, text in found.at_stake:
+        rows.append(f"  {repo_paths.show(path)}:{number} | {texts.said_indented(text.expandtabs(4))}")
+    output.message("\n".join([*lines, *limited(rows)]))
+    if way is None:
+        return
+    if later := [turn for turn in report._replace(outcome=way.plan).turns if turn.number not in plan.turns]:
+        output.message(f"It would take {reasons.all_quoted(later, way.request.writer)} along.")
+    if way.request.with_corrections:
+        output.message("`synapse-git redo` would give your corrections back.")
+    _mention_guesses(way.request, way.plan)
+
+
+def _ask_agent(call: UndoCall, report: UndoReport, found: WaysOn) -> str:
+    """Send the comment. Returns how it is delivered, in words."""
+    path, number, text = found.at_stake[0] if found.at_stake else (report.outcome.left[0].path, 0, "")
+    remark = Comment(call.work.tree.root, path, number, text, comments.checked(found.comment))
+    recipient = comment_delivery.resolve(call.context.hub, report.request.writer)
+    return comment_delivery.send(call.context.hub, recipient, [remark]).in_words()
+
+
+def _about_guesses(request: Request, plan: Outcome) -> Request:
+    if request.force or not _mention_guesses(request, plan):
+        return request
+    return request._replace(only_sure=not confirmation.confirm("Undo these changes too?"))
+
+
+def _mention_guesses(request: Request, plan: Outcome) -> bool:
+    """Returns whether there are any."""
+    guessed = [file.path for file in (plan.preview or plan).done if file.guessed]
+    if guessed:
+        output.message(
+            f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(request.writer)} "
+            "ran. If you saved them at that moment, some of it may be yours."
+        )
+    return bool(guessed)

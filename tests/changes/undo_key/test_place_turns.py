@@ -1,0 +1,39 @@
+"""Which prompt wrote this line?"""
+
+import json
+
+from tests.changes.recorded import Recorded, numbered
+
+
+def turns_at(repo, *places):
+    return [row["turn"] for row in json.loads(repo.synapse("turns", "--json", "--", *places))["turns"]]
+
+
+def test_a_line_keeps_its_turn_through_commits_renames_formatting_and_corrections(box):
+    repo = Recorded(box, {"a": numbered(), "b": "b\n"})
+    for old, new in (("line 2\n", "name = 'x'\n"), ("line 5\n", "size = 10\n"), ("line 9\n", "")):
+        repo.begin_turn("ana")
+        repo.edit("ana", "a", old, new)
+    repo.run("you", "git commit -qam work")
+    repo.begin_turn("ana")
+    repo.run("ana", "git mv a 'c [1]'")
+    repo.edit("ana", "c [1]", "name = 'x'", '  name = "x"')
+    repo.edit("you", "c [1]", "size = 10", "size = 25")
+    repo.edit("you", "c [1]", "line 1\n", "mine\nline 1\n")
+    for _ in ("uncommitted", "committed"):
+        found = {lines: turns_at(repo, f"c [1]:{lines}") for lines in ("1", "3", "4", "6", "9", "1-6")}
+        assert found == {"1": [], "3": [1], "4": [], "6": [2], "9": [3], "1-6": [1, 2]}
+        assert (turns_at(repo, "c [1]"), turns_at(repo, "b")) == ([1, 2, 3, 4], [])
+        repo.run("you", "git commit -qam more --allow-empty")
+
+
+def test_after_an_undo_a_line_has_its_earlier_turn(box):
+    repo = Recorded(box, {"a": "size = 0\r\n"})
+    for size in (1, 2):
+        repo.begin_turn("ana")
+        repo.write("ana", "a", f"size = {size}\r\n")
+    for number in (2, 1):
+        assert turns_at(repo, "a:1") == [number]
+        repo.undo("ana", turn=number)
+    assert turns_at(repo, "a:1") == []
+    assert "+size = 2" in repo.synapse("diff", "2")

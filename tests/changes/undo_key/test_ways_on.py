@@ -1,0 +1,71 @@
+"""A terminal is asked once about all that is in the way. Elsewhere the printed command works."""
+
+
+def test_after_an_answer_a_terminal_is_asked_about_the_turn_before(talk):
+    talk.three_turns()
+    talk.turn("why so?")
+    assert 'Undo turn 3 of claude-1 ("third wish"), in a?' in talk.answering("", "undo")
+    assert talk.changed() == ["ONE", "TWO", "THREE"]
+    talk.answering("y", "undo")
+    assert talk.changed() == ["ONE", "TWO"]
+
+
+def test_a_committed_turn_takes_one_yes(box, talk):
+    talk.three_turns()
+    talk.turn("commit it", "git commit -qam work")
+    assert "as an uncommitted change?" in talk.answering("yes", "undo")
+    talk.follow(talk.press("undo", code=1))
+    assert talk.changed() == ["ONE"]
+    assert "THREE" in box.done("git", "show", "HEAD:a")
+
+
+def test_a_commit_hooks_formatting_is_no_turn_to_undo(box, talk):
+    box.write(".git/hooks/pre-commit", "#!/bin/sh\ntr \\' '\"' <a >.git/a; cp .git/a a; git add a\n").chmod(0o755)
+    talk.turn("name it", ("a", "line 2", "name = 'x'"))
+    talk.turn("commit it", "git add a && git commit -qm work")
+    assert talk.changed() == ['name = "x"']
+    talk.answering("y", "undo")
+    assert talk.changed() == []
+
+
+def test_your_correction_goes_only_as_shown_and_comes_back_as_yours(talk):
+    talk.turn("limit", ("a", "line 2", "size = 10"))
+    talk.save("a", "size = 10", "size = 25")
+    talk.save("a", "line 20", "MINE")
+    shown = talk.answering("y", "undo", meanwhile=lambda: talk.save("a", "size = 25", "size = 30"))
+    assert "a:2 | size = 25" in shown and "MINE" not in shown
+    assert "the user can run" in talk.turn("undo that", "synapse-git undo").text
+    assert talk.turn("do it", "synapse-git undo --with-corrections").code == 1
+    assert talk.changed() == ["size = 30", "MINE"]
+    talk.answering("y", "undo")
+    assert talk.changed() == ["MINE"]
+    talk.press("redo")
+    assert "+size = 30" in talk.press("diff", "you")
+
+
+def test_only_the_later_turns_that_built_on_it_go_along_or_the_agent_is_asked(talk):
+    talk.turn("limit", ("a", "line 2", "size = 10"))
+    talk.turn("unrelated", ("a", "line 20", "OTHER"))
+    talk.turn("raise it", ("a", "size = 10", "size = 20"), ("sub/b", "line 2", "half = 10"))
+    talk.turn("mend it", ("sub/b", "half = 10", "half = 11"))
+    talk.by_hand("git commit -qam work")
+    said = talk.press("undo", "1", "--committed", code=1)
+    assert said.count("synapse-git ") == 2 and "--force" not in said
+    assert '"raise it", "mend it"' in talk.answering("a", "undo", "1")
+    assert 'Take out the changes of turn 1 of claude-1 ("limit")' in talk.agent.heard_by_next_call()
+    assert talk.changed() == ["size = 20", "OTHER"]
+    talk.follow(said)
+    assert (talk.changed(), talk.changed("sub/b")) == (["OTHER"], [])
+    talk.press("redo")
+    talk.answering("y", "undo", "1")
+    assert (talk.changed(), talk.changed("sub/b")) == (["OTHER"], [])
+
+
+def test_several_turns_are_one_undo_and_can_go_again_after_a_merged_redo(talk):
+    talk.three_turns()
+    talk.press("undo", "--turn", "3", "--turn", "1")
+    assert talk.changed() == ["TWO"]
+    talk.save("a", "line 10", "MINE")
+    talk.press("redo")
+    assert "turns 1 and 3" in talk.press("undo", "1", "3")
+    assert talk.changed() == ["MINE", "TWO"]
