@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from synapse_git.agents import agent_names
+from synapse_git.agents.programs import program_of
 from synapse_git.base.constants import LANDING, MAX_NAMED_CONFLICTS
 from synapse_git.base.repo_paths import to_wire
 from synapse_hub.core import path_index
@@ -64,7 +65,7 @@ class Finding(msgspec.Struct, frozen=True):
 class Place(msgspec.Struct, frozen=True):
     """A checkout: who is at work in it. ``settled``: whoever made a change has said so by now.
 
-    ``clock_ahead``: how far the wall clock is ahead of the one that leases run on.
+    ``clock_ahead``: how far the wall clock is ahead of the one that leases run on. ``person``: the user's name.
     """
 
     namespace: str
@@ -73,6 +74,7 @@ class Place(msgspec.Struct, frozen=True):
     activity: Activity
     settled: bool
     clock_ahead: float
+    person: str = ""
 
 
 def find(place: Place, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator[Finding]:
@@ -109,9 +111,16 @@ def _judged(place: Place, seen: Seen, claim: Claim) -> Finding | None:
     makers = seen.agents or place.activity.announcers(seen.path, seen.at)
     if any(agent_names.related(agent, claim.owner) for agent in makers) or place.present == {claim.owner}:
         return Finding(seen, claim, claim.owner, sure=True)
+    # Agents with hooks announce their edits. If nobody else is here, an unannounced one is the person's.
+    if claim.owner == place.person and not makers and all(map(_has_hooks, place.present - {claim.owner})):
+        return Finding(seen, claim, claim.owner, sure=True)
     agent = min(makers) if len(makers) == 1 else UNKNOWN
     # What was put back may come again, as a hook before a commit does it.
     return Finding(seen, claim, agent, sure=place.settled or (agent != UNKNOWN and not seen.restored))
+
+
+def _has_hooks(agent: str) -> bool:
+    return agent_names.is_session(agent) and program_of(agent) is not None
 
 
 def evidence(place: Place, findings: Iterable[Finding]) -> list[RecordEvent]:

@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from functools import partial
 
+from synapse_git.agents import agent_names
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.core.commands import ExtendLeases
 from synapse_hub.core.foreign_edits import Finding, Place, Seen, claims_at, evidence, find
@@ -21,7 +22,9 @@ async def judge(
     activity = services.checkouts.activity(tree)
     holders = (claim.owner for claim in services.claims.in_worktree(worktree))
     present = frozenset({*holders, *activity.present(moment)})
-    place = Place(namespace, worktree, present, activity, settled, clock_ahead=moment - now)
+    place = Place(
+        namespace, worktree, present, activity, settled, clock_ahead=moment - now, person=agent_names.person()
+    )
     findings = list(find(place, changes, claims_at(state, namespace, worktree, now)))
     own = {one.claim.key: one.claim for one in findings if isinstance(one.claim, Claim) and not one.foreign}
     if tasks := tuple(key for key, claim in own.items() if claim.wants_extension(now)):
