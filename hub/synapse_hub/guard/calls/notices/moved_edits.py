@@ -54,6 +54,9 @@ def other_branch(guard: Guard, run: HookRun) -> str:
             edited.append(path)
     if not edited:
         return ""
+    # An agent may stop several times after one prompt, as when the person runs a `!` command.
+    if not guard.sessions.notices.first(run.agent, f"moved to {texts.said(now)} after {prompt.at}"):
+        return ""
     return (
         f"The checkout has moved from {_named(before)} to {_named(now)}, "
         f"with the uncommitted edits in {stakes.paths(sorted(edited))}."
