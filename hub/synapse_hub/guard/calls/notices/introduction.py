@@ -46,12 +46,18 @@ def _left_overs(guard: Guard, agent: str, here: Checkout) -> list[str]:
         for name in names_of(state.ownership.owners):
             if guard.sessions.is_left_over([name], agent):
                 files[name].append(repo_paths.show(path))
+
+    def ended_at(name: str) -> float:
+        session = guard.sessions.get(name)
+        return session.written if session else 0.0
+
+    newest_first = sorted(files, key=ended_at, reverse=True)
     lines = []
-    for name in sorted(files)[:_MAX_SESSIONS]:
+    for name in newest_first[:_MAX_SESSIONS]:
         lines.append(f"An ended session, {name}, left uncommitted work in {texts.few(files[name])}.")
     if len(files) > _MAX_SESSIONS:
         lines.append(f"So did {len(files) - _MAX_SESSIONS} more.")
     if files:
-        name = min(files)
+        name = newest_first[0]
         lines.append(f"If asked, use its name: `diff {name}`, `undo {name} --turn N`, `commit --of {name}`.")
     return lines
