@@ -7,6 +7,7 @@ never be put into the journal, which teams and exports carry away.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
@@ -17,8 +18,11 @@ from synapse_git.base.versioned_files import Format, NewerFormat
 FORMAT = Format(version=1, max_bytes=16_384)
 MAX_TASK_CHARACTERS = 80
 MAX_ANSWER_CHARACTERS = 160
-# A prompt of at most so many words, such as "yes, go on", does not say what the task is.
-_REPLY_WORDS = 5
+# A prompt with only these words, such as "yes, go on", does not say what the task is.
+_REPLY_WORD = re.compile(
+    r"y|yes|yeah|yep|n|no|ok|okay|sure|fine|good|great|looks|sounds|please|thanks|thank|you|go|on|ahead|continue|"
+    r"proceed|do|try|again|commit|push|it|that|this|both|and|now|too|as|well|\d+"
+)
 _KEPT_S = 14 * 86_400.0
 _MAX_FILE_NAME = 200
 
@@ -59,8 +63,9 @@ class AgentTask(NamedTuple):
     def with_prompt(self, prompt: str) -> AgentTask:
         if not self.task:
             return self._replace(task=summary(prompt))
-        is_reply = len(prompt.split(maxsplit=_REPLY_WORDS)) <= _REPLY_WORDS
-        return self if is_reply else self._replace(later=summary(prompt))
+        start = summary(prompt)
+        is_reply = all(map(_REPLY_WORD.fullmatch, re.findall(r"\w+", start.lower())))
+        return self if is_reply else self._replace(later=start)
 
 
 def of(env: Mapping[str, str], agent: str) -> AgentTask | None:
