@@ -342,11 +342,11 @@ def name_of(harness: str, session: str, env: Mapping[str, str]) -> str:
     return f"{harness}-{number}"
 
 
-def sessions(env: Mapping[str, str]) -> list[AgentSession]:
+def sessions(env: Mapping[str, str], besides: Iterable[str] = ()) -> list[AgentSession]:
     """All sessions that have a name, the one last written down first. Raises: HubUnreachable, for a newer format."""
     folder = _folder(env)
     _check_format(folder)
-    names = os.listdir(folder) if os.path.isdir(folder) else ()
+    names = sorted(set(os.listdir(folder)).difference(besides)) if os.path.isdir(folder) else ()
     found = filter(
         None, (_read(folder, name) for name in names if name != _FORMAT_FILE and not name.endswith(files.DRAFT))
     )

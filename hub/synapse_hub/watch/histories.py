@@ -7,9 +7,9 @@ import os
 import shutil
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import closing, suppress
-from functools import partial
+from functools import cache, partial
 
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history.lines.writers import names
@@ -58,7 +58,7 @@ class Histories:
         # of the last thinning.
         self._resting_owners: dict[str, set[str]] = {}
         self._thinned: dict[str, tuple[int, float]] = {}
-        # By session, the folder in which `has_work` last found its work.
+        # By session, the folder in which `with_work` last found its work.
         self._work_seen_in: dict[str, str] = {}
 
     def of(self, here: Checkout) -> RepositoryHistory:
@@ -119,14 +119,17 @@ class Histories:
             self._in_background("upkeep", partial(self.thin_all, skip_unchanged=True))
             self._in_background("private copies", private_copies.remove_old, self._env)
 
-    def has_work(self, agent: str) -> bool:
-        """Does ``agent`` own uncommitted lines anywhere? In doubt it does."""
+    def with_work(self, sessions: Iterable[str]) -> set[str]:
+        """Those that own, or may own, uncommitted lines anywhere. Each history is read at most once."""
         running = {history.store.folder: history.store for history in self.running()}
+        owners_in = cache(partial(self._sessions_with_work, running=running))
+        return {session for session in sessions if self._has_work(session, owners_in)}
+
+    def _has_work(self, agent: str, owners_in: Callable[[str], set[str]]) -> bool:
         likely = self._work_seen_in.pop(agent, "")
         try:
-            if not (likely and agent in self._sessions_with_work(likely, running)):
-                folders = location.every(self._env)
-                likely = next((folder for folder in folders if agent in self._sessions_with_work(folder, running)), "")
+            if not (likely and agent in owners_in(likely)):
+                likely = next((folder for folder in location.every(self._env) if agent in owners_in(folder)), "")
         except CheckoutError:
             return True
         if likely:

@@ -139,7 +139,7 @@ class SessionEvents:
 
     def tend(self) -> None:
         """Periodic housekeeping: end dead sessions, free their names, and notice what no hook reports."""
-        for agent in self._ends.end_those_gone(self._histories.has_work):
+        for agent in self._ends.end_those_gone(self._histories.with_work):
             self._calls.abandon(agent, subagents=True)
             self._turn_ends.forget(agent)
         self._turn_ends.tend()

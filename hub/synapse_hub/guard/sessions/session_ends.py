@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
@@ -12,9 +12,11 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
-# Freeing names reads every session's file. It runs at each round for a while after a session has begun or ended.
+# Freeing names reads the owners of all files. It runs at each round for a while after a session has begun or ended.
 _FREE_EAGERLY_S = 60.0
 _FREE_INTERVAL_S = 30.0
+
+_WithWork = Callable[[Iterable[str]], set[str]]
 
 
 class SessionEnds:
@@ -51,10 +53,10 @@ class SessionEnds:
         self._sessions.made(heir, [root for root in places if not self._sessions.may_work(heir, root)])
         self._leave(agent)
 
-    def end_those_gone(self, has_work: Callable[[str], bool]) -> list[str]:
+    def end_those_gone(self, with_work: _WithWork) -> list[str]:
         """End the sessions whose process has exited without a last hook, and return their names.
 
-        The name of an ended session is free for another, unless it ``has_work``: uncommitted lines.
+        The name of an ended session is free for another, unless ``with_work`` finds uncommitted lines of it.
         """
         with self._sessions.turn:
             known = self._sessions.known()
@@ -64,9 +66,7 @@ class SessionEnds:
             now = time.monotonic()
             if now < self._changed_at + _FREE_EAGERLY_S or now > self._freed_at + _FREE_INTERVAL_S:
                 self._freed_at = now
-                for session in agent_names.sessions(self._sessions.env):
-                    if agent_names.is_over(session) and not has_work(session.name):
-                        self._free(session.name)
+                self._free_names(with_work)
             return gone
 
     def free_names_soon(self) -> None:
@@ -75,6 +75,15 @@ class SessionEnds:
     def _leave(self, agent: str) -> None:
         self._on_end(agent)
         self._loop.post(lambda: self._services.checkouts.leave(agent))
+
+    def _free_names(self, with_work: _WithWork) -> None:
+        # Sessions with left-over work pile up, so their files are not read. Other files may be new: commands name
+        # sessions too.
+        kept = with_work([session.name for session in self._sessions.known() if session.pid == agent_names.OVER])
+        others = agent_names.sessions(self._sessions.env, besides=kept)
+        ended = {session.name for session in others if agent_names.is_over(session)}
+        for name in ended - with_work(ended):
+            self._free(name)
 
     def _free(self, name: str) -> None:
         """Free the name, unless it still has a claim or an unread message."""
