@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import location
 from synapse_git.landing.model import activity, branches, results, state
 from synapse_git.landing.model.results import Result
-from synapse_git.repo import checkout
+from synapse_git.repo import checkout, git, mainlines
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import branch_states, marks
 from synapse_git.views.items import Item, Kind
@@ -24,6 +24,7 @@ from synapse_git.views.reader import Reader
 if TYPE_CHECKING:
     from synapse_git.history.recovery.losses import Loss
     from synapse_git.history.storage.store import Store
+    from synapse_git.history.storage.turn_ends import TurnEnd
     from synapse_git.views.unseen_turns import Branches, UnseenTurn
 
 
@@ -83,12 +84,21 @@ def _of_history(env: Mapping[str, str], repository: str, reader: Reader, states:
         for commits in lost_commits.recent(store):
             yield lost_commits.item(repository, commits, reader)
         yield from stashed_work.items(env, store, repository, reader)
-        yield from _errors(repository, store)
+        errors = list(_errors(repository, store))
         by_place = defaultdict[tuple[str, str], list["UnseenTurn"]](list)
         for unseen in unseen_turns.find(env, store, repository, states):
             by_place[unseen.turn.agent, unseen.root].append(unseen)
     for unseen_there in by_place.values():
-        yield _finished(repository, unseen_there)
+        item = _finished(repository, unseen_there)
+        error = next((error for error in errors if error.agent == item.agent), None)
+        if error and unseen_there[-1].has_failed:
+            # One item has both the error and the changes that the turn had made by then.
+            errors.remove(error)
+            item = item._replace(
+                kind=Kind.ERROR, key=error.key, detail=error.detail, marks={**item.marks, **error.marks}
+            )
+        yield item
+    yield from errors
 
 
 def _lost(repository: str, loss: Loss, reader: Reader) -> Item:
@@ -102,11 +112,23 @@ def _errors(repository: str, store: Store) -> Iterator[Item]:
     from synapse_git.history.storage import turn_ends
 
     for end in turn_ends.read(store):
-        if end.error:
+        if end.error and not _has_landed_since(repository, store, end):
             root = os.fsdecode(end.root)
             key, text = marks.key("error", root, end.agent, end.number), f"{texts.said(end.agent)} failed"
             item = Item(Kind.ERROR, key, end.at, repository, root, text, agents=(end.agent,))
             yield item._replace(detail=end.error, marks={key: end.at})
+
+
+def _has_landed_since(repository: str, store: Store, end: TurnEnd) -> bool:
+    """Has the branch on which the agent last worked landed after this turn?"""
+    from synapse_git.changes.turns import review as turn_review
+
+    landed = {result.branch for result in results.read(repository) if not result.failure and result.at > end.at}
+    if not landed:
+        return False
+    # The history still knows the branch once its worktree is removed. A detached HEAD lands under its root.
+    entries = turn_review.entries_of(store, end.agent, 0.0, end.at)
+    return os.fsdecode(end.root) in landed or (bool(entries) and entries[-1].entry.branch in landed)
 
 
 def _finished(repository: str, unseen: list[UnseenTurn]) -> Item:
@@ -114,7 +136,7 @@ def _finished(repository: str, unseen: list[UnseenTurn]) -> Item:
     agent = last.turn.agent
     paths = sorted({path for turn in unseen for path in turn.paths})
     which = f"turn {last.turn.number}" if len(unseen) == 1 else f"{len(unseen)} turns"
-    verb = "stopped during" if last.has_failed else "finished"
+    verb = "failed during" if last.has_failed else "finished"
     named = texts.few([*map(repo_paths.show, paths[:2])], 2, len(paths))
     return Item(
         Kind.FINISHED,
@@ -142,7 +164,7 @@ def _stalled_landing(repository: str) -> Iterator[Item]:
 
 
 def _failed_landings(env: Mapping[str, str], repository: str, states: Branches) -> Iterator[Item]:
-    """The branches that did not land and have not changed since."""
+    """The branches that did not land, and have neither changed nor been merged since."""
     first = Checkout(checkout.work_tree(repository, env), repository, repository, {})
     if not any(result.failure for result in branch_states.last_landings(first).values()):
         return
@@ -152,9 +174,16 @@ def _failed_landings(env: Mapping[str, str], repository: str, states: Branches) 
         if branch.landing and branch.has_failed:
             yield _failed_landing(repository, root, branch.landing)
     for name, failure in state.read(first).failures.items():
-        if name not in checked_out and branches.tip(repository, name) == failure.commit:
+        if name in checked_out or branches.tip(repository, name) != failure.commit:
+            continue
+        if not _is_in_main(repository, failure.commit, by_pr=failure.by_pr):
             result = Result(name, "", failure.commit, failure.at, failure.detail, failure.by_pr)
             yield _failed_landing(repository, "", result)
+
+
+def _is_in_main(repository: str, commit: str, *, by_pr: bool) -> bool:
+    lines = mainlines.read(repository)
+    return lines.main is not None and git.is_ancestor(repository, commit, lines.target(lines.main, by_pr=by_pr).commit)
 
 
 def _failed_landing(repository: str, root: str, result: Result) -> Item:

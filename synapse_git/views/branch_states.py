@@ -69,7 +69,9 @@ class BranchState(NamedTuple):
 
     @property
     def has_failed(self) -> bool:
-        """Did its last landing fail, with no commit since?"""
+        """Did its last landing fail, with no commit since, and no merge by other means?"""
+        if self.remote is OnRemote.MERGED:
+            return False
         return bool(self.landing and self.landing.failure and self.landing.tip == self.head)
 
 

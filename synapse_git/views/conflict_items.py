@@ -47,20 +47,22 @@ def base_name(conflict: Conflict) -> str:
 def added_to(backlog: Iterable[Item], predicted: Predicted) -> list[Item]:
     """The backlog, and an item for each pair of sides that conflict.
 
-    A landing that failed at a conflict with main already is that item.
+    A landing that failed at a conflict with main already is that item, and any failed one names a break with main.
     """
     items = list(backlog)
     stopped = {}
     for at, item in enumerate(items):
-        if item.kind is Kind.FAILED_LANDING and "conflict" in item.detail:
+        if item.kind is Kind.FAILED_LANDING:
             stopped[item.root] = at
     for repository, conflicts in predicted.items():
         by_pair = defaultdict[str, list[Conflict]](list)
         for conflict in _shown(conflicts):
             root = root_of(conflict.ours)
-            if conflict.files and conflict.theirs.is_base and root in stopped:
-                failed = items[stopped[root]]
+            failed = items[stopped[root]] if conflict.theirs.is_base and root in stopped else None
+            if failed and conflict.files and "conflict" in failed.detail:
                 items[stopped[root]] = failed._replace(advice=f"Resolve the conflict. {failed.advice}")
+            elif failed and root and conflict.breaks:
+                items[stopped[root]] = failed._replace(detail=f"{failed.detail}; {break_wording.headline(conflict)}")
             else:
                 sides = sorted([_label(conflict.ours), _label(conflict.theirs)])
                 by_pair[marks.key("break" if conflict.breaks else "conflict", repository, sides)].append(conflict)

@@ -56,13 +56,13 @@ def require_person(env: Mapping[str, str]) -> None:
 def with_needs(writer: W, items: Iterable[Item], root: str) -> W:
     """Add what the list says of a writer to its row in the worktree at ``root``."""
     own = [item for item in items if item.agent == writer.name]
-    finished = [item for item in own if item.kind is Kind.FINISHED and item.root == root]
+    finished = [item for item in own if item.turns and item.root == root]
     return structs.replace(
         writer,
         asking=any(item.kind is Kind.QUESTION for item in own),
         error=next((item.detail for item in own if item.kind is Kind.ERROR), ""),
         unseen=sum(len(item.turns) for item in finished),
-        answer=finished[0].detail if finished else "",
+        answer=next((item.detail for item in finished if item.kind is Kind.FINISHED), ""),
     )
 
 

@@ -80,7 +80,8 @@ def _check_known(context: Context, agent: str) -> None:
 def _summary(items: Sequence[Item], agent: str | None) -> str:
     counts = Counter[Kind]()
     for item in items:
-        counts[item.kind] += 1 if item.kind is Kind.CONFLICT else len(item.marks)
+        counts[Kind.FINISHED] += len(item.turns)
+        counts[item.kind] += 1 if item.kind is Kind.CONFLICT else len(item.marks) - len(item.turns)
     if not counts:
         return f"Nothing new from {texts.said(agent)}." if agent else "Nothing new."
     return "Marked as seen: " + ", ".join(
