@@ -49,7 +49,7 @@ _HELP = (
     ("L", "land this worktree's branch"),
     ("a", "approve or decline a command that an agent wants to run"),
     ("l", "list lost work, with the commands that bring it back"),
-    ("e", "show today's events"),
+    ("e o", "show today's events, or the old sessions too"),
     ("t", "show the branches, agents and files of your team's other machines"),
     ("s", "send the agent a message"),
     ("r h", "release its claims, or hand them over"),

@@ -9,6 +9,7 @@ import time
 
 from rich.text import Text
 
+from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.errors import HubUnreachable
 from synapse_git.cli.common.context import Context
@@ -43,6 +44,8 @@ class _LiveView:
         self._terminal = Terminal(context.env)
         self._dialogs = Dialogs(self._terminal)
         self._view: View | None = None
+        self._folded_view = View()
+        self._shows_old_sessions = False
         self._connected = True
         self._said = ""
         self._said_at = 0.0
@@ -59,7 +62,9 @@ class _LiveView:
             try:
                 for event in hub_client.stream(self._context.hub, "/v2/overview?follow=true"):
                     told = decode(json.loads(event["data"]), Update)
-                    self._view = self._of_this_repository(told.view, told.now - time.time())
+                    view = self._of_this_repository(told.view, told.now - time.time())
+                    self._folded_view = view.folded(agent_names.sessions(self._context.hub))
+                    self._view = view
                     self._connected = True
                     self._terminal.wake()
             except HubUnreachable:
@@ -88,7 +93,7 @@ class _LiveView:
         threading.Thread(target=self._follow, daemon=True).start()
         with self._terminal.taken():
             while True:
-                view = self._view or View()
+                view = self._view if self._view and self._shows_old_sessions else self._folded_view
                 selected = self._draw(view, self._selection.resolve(view.rows(), view.activity))
                 key = self._terminal.read_key(_REFRESH_S)
                 if key is None:
@@ -120,6 +125,8 @@ class _LiveView:
         if key in _PAGE_KEYS:
             self._page = Page.REVIEW if self._page is _PAGE_KEYS[key] else _PAGE_KEYS[key]
             selection.position = Position()
+        elif key == "o":
+            self._shows_old_sessions = not self._shows_old_sessions
         elif key in keys.PAGES:
             selection.position = selection.position.scrolled(keys.PAGES[key] * max(self._page_size - 1, 1))
         elif self._page is not Page.REVIEW:

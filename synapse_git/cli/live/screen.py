@@ -12,6 +12,7 @@ from typing import NamedTuple
 from msgspec import structs
 from rich.text import Text
 
+from synapse_git.agents.agent_names import AgentSession
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import columns
 from synapse_git.cli.live import diff, keys, notices, widgets
@@ -20,6 +21,7 @@ from synapse_git.cli.live.selection import Pane, Position, Row, Selected, key_of
 from synapse_git.cli.worktrees import table as worktree_table
 from synapse_git.cli.worktrees import team_listing
 from synapse_git.cli.worktrees.table import Column
+from synapse_git.views import old_sessions
 from synapse_git.views.items import ListedItem
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.machines import RemoteMachine
@@ -50,7 +52,10 @@ class Page(Enum):
 
 
 class View(NamedTuple):
-    """The overview, as far as it is about this repository. ``ahead``: how far the hub's clock is ahead of this one."""
+    """The overview, as far as it is about this repository. ``ahead``: how far the hub's clock is ahead of this one.
+
+    ``hidden``: how many rows of old sessions are left out.
+    """
 
     worktrees: Sequence[Place] = ()
     news: Sequence[News] = ()
@@ -58,6 +63,18 @@ class View(NamedTuple):
     ahead: float = 0.0
     needs: Sequence[ListedItem] = ()
     machines: Sequence[RemoteMachine] = ()
+    hidden: int = 0
+
+    def folded(self, sessions: Sequence[AgentSession]) -> View:
+        """The view without the rows of old sessions, and with one item for their turns."""
+        old = old_sessions.find(sessions, self.worktrees, self.needs)
+        worktrees, hidden = [], 0
+        for worktree in self.worktrees:
+            folded = old_sessions.foldable_writers(worktree, old)
+            hidden += len(folded)
+            shown = [agent for agent in worktree.agents if agent not in folded]
+            worktrees.append(structs.replace(worktree, agents=shown))
+        return self._replace(worktrees=worktrees, needs=old_sessions.fold_items(self.needs, old), hidden=hidden)
 
     def rows(self) -> list[Row]:
         rows = []
@@ -245,7 +262,10 @@ def _table(view: View, selected: Row | None, focus: Pane, width: int, most: int)
     for number, (row, texts_of_row) in enumerate(zip(rows, cells, strict=True)):
         styled = Text(columns.GAP).join(_cell(column, text, row) for column, text in texts_of_row.items())
         lines.append(widgets.item(styled, width, is_selected=number == at, has_focus=focus is Pane.AGENTS))
-    return [Text("  " + columns.GAP.join(headings.values()), "dim"), *widgets.window(lines, at, most, width)]
+    table = [Text("  " + columns.GAP.join(headings.values()), "dim"), *widgets.window(lines, at, most, width)]
+    if view.hidden:
+        table.append(Text(f"  and {view.hidden} more that have ended. Press o", "dim"))
+    return table
 
 
 def _cell(column: str, text: str, row: Row) -> Text:

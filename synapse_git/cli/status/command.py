@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 import msgspec
 
+from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import CheckoutError
@@ -31,7 +32,7 @@ from synapse_git.cli.worktrees import table as worktree_table
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import conflict_items, needs_you, worktree_rows
+from synapse_git.views import conflict_items, needs_you, old_sessions, worktree_rows
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
@@ -48,7 +49,7 @@ if TYPE_CHECKING:
 @click.option("--all", "everywhere", is_flag=True, help="All repositories on this machine.")
 @click.option("--all-hosts", is_flag=True, help="Also the branches, agents and claims of your team's other machines.")
 @click.option("--watch", is_flag=True, help="Keep updating. On a terminal, this opens the live view.")
-@click.option("-v", "--verbose", is_flag=True, help="Also the files that agents hold by editing, and what checks them.")
+@click.option("-v", "--verbose", is_flag=True, help="Also old sessions, the files that agents hold, and the checks.")
 def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool, verbose: bool) -> None:
     """Show what needs you, and the agents' work in each worktree.
 
@@ -233,7 +234,9 @@ def _rows(
 def _print(context: Context, overview: Overview, here: Checkout | None, warnings: Warnings, *, verbose: bool) -> None:
     reader, width = Reader.of(context), columns.output_width()
     listed = [item for item in overview.listed if item.worktree in overview.names]
-    needs = status_needs.lines(overview.items, reader, width, here, context.directory)
+    items = [item.listed("") for item in overview.items]
+    old = set() if verbose else old_sessions.find(agent_names.sessions(context.hub), overview.rows, items)
+    needs = status_needs.lines(old_sessions.fold_items(items, old), reader, width, here, context.directory)
     notes = [
         *worktree_table.merged(overview.rows),
         *_foreign_edits(listed, overview.now, warnings.seen_at, reader),
@@ -250,7 +253,7 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
     ]
     sections = [
         partial(output.result, "\n".join(lines))
-        for lines in (needs, _table(overview, reader, width, here), notes)
+        for lines in (needs, _table(overview, old, reader, width, here), notes)
         if lines
     ]
     if claims.by_hand:
@@ -287,10 +290,11 @@ def _foreign_edits(worktrees: Sequence[Listed], now: float, seen_at: float, read
     return lines
 
 
-def _table(overview: Overview, reader: Reader, width: int, here: Checkout | None) -> list[str]:
+def _table(overview: Overview, old: set[str], reader: Reader, width: int, here: Checkout | None) -> list[str]:
     def marked(row: StatusRow) -> StatusRow:
         is_here = row.worktree == overview.tree if overview.tree else bool(here and row.root == here.outer.root)
-        return msgspec.structs.replace(row, name=row.name + (" (gone)" if row.gone else " (here)" * is_here))
+        name = row.name + (" (gone)" if row.gone else " (here)" * is_here)
+        return msgspec.structs.replace(row, name=name, agents=old_sessions.fold_writers(row, old))
 
     rows = [marked(row) for row in overview.rows]
     lines = worktree_table.lay_out(rows, reader, width) if rows else []

@@ -7,6 +7,8 @@ import time
 from collections.abc import Mapping, Sequence
 from functools import partial
 
+from msgspec import structs
+
 from synapse_git.base import texts
 from synapse_git.cli.common import columns
 from synapse_git.cli.common.context import Context
@@ -15,7 +17,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, needs_you, side_by_side, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.conflict_items import Predicted
-from synapse_git.views.items import Item, Kind
+from synapse_git.views.items import Item, Kind, ListedItem
 from synapse_git.views.reader import Reader
 
 _INDENT = "  "
@@ -40,7 +42,7 @@ def _branches(worktrees: Sequence[Worktree], repository: str) -> Mapping[str, Br
     return {worktree.root: worktree.branch for worktree in worktrees if worktree.repository == repository}
 
 
-def lines(items: Sequence[Item], reader: Reader, width: int, here: Checkout | None, directory: str) -> list[str]:
+def lines(items: Sequence[ListedItem], reader: Reader, width: int, here: Checkout | None, directory: str) -> list[str]:
     """``here``: None if all repositories are shown. ``directory``: where the command runs."""
     if reader.is_agent:  # reviewing is not for it
         items = [item for item in items if item.kind is not Kind.FINISHED]
@@ -49,10 +51,11 @@ def lines(items: Sequence[Item], reader: Reader, width: int, here: Checkout | No
     if here is None:
         names = worktree_rows.repository_names({item.repository for item in items})
         items = [
-            item._replace(text=f"{names[item.repository]}: {item.text}", advice=item.advice_anywhere) for item in items
+            structs.replace(item, text=f"{names[item.repository]}: {item.text}", advice=item.advice_anywhere)
+            for item in items
         ]
     elif directory == here.root:
-        items = [item._replace(advice=_from_inside(item.advice, directory)) for item in items]
+        items = [structs.replace(item, advice=_from_inside(item.advice, directory)) for item in items]
     shown = [f"Needs {reader.name('you')}:"]
     for kind in Kind:
         of_kind = [item for item in items if item.kind is kind]
@@ -72,7 +75,7 @@ def _from_inside(advice: str, root: str) -> str:
     return advice.replace(f" {root}/", " ./").replace(f"cd {texts.shell(root)} && ", "")
 
 
-def _of_item(item: Item, width: int) -> list[str]:
+def _of_item(item: ListedItem, width: int) -> list[str]:
     ago = "" if item.kind in (Kind.QUESTION, Kind.CONFLICT) else f" {texts.span(time.time() - item.at)} ago"
     line = f"{_INDENT}{item.text}{ago}"
     if item.kind is Kind.FINISHED:
@@ -90,7 +93,7 @@ def _of_item(item: Item, width: int) -> list[str]:
     return [line + stop, *(_INDENT * 2 + part for part in advice)]
 
 
-def _hint(items: Sequence[Item], *, everywhere: bool) -> str:
+def _hint(items: Sequence[ListedItem], *, everywhere: bool) -> str:
     hints = []
     if any(item.kind is Kind.FINISHED for item in items):
         hints.append(f"To review{', in each repository' * everywhere}: synapse-git diff --new")
