@@ -65,11 +65,18 @@ class Claims(NamedTuple):
         if self.here:
             claims = [claim for claim in claims if claim["worktree"] in (self.tree, "")]
         if not verbose:
-            claims = [claim for claim in claims if not self._has_uncommitted(claim)]
+            claims = [claim for claim in claims if not self._has_uncommitted(claim) and not self._is_alone(claim)]
         lines = [f"held by {reader.name(claim['owner'])}: {output.paths(claim, most=3)}" for claim in claims]
         if verbose and self.here and len(claims) > 1 and _hold_only_lines(self.here, claims):
             lines.append("each holds only its own lines there: other agents may edit the rest")
         return lines
+
+    def _is_alone(self, claim: Claim) -> bool:
+        """Is its holder the only agent in that worktree? Then the claim is in nobody's way."""
+        for row in self.rows:
+            if claim["worktree"] and claim["worktree"] == row.worktree:
+                return [agent.name for agent in row.agents if agent.state in ("working", "idle")] == [claim["owner"]]
+        return False
 
     def _has_uncommitted(self, claim: Claim) -> bool:
         """Then its holder's row says it all. Any other claim keeps agents out for no visible reason."""

@@ -315,7 +315,9 @@ def _if_unclaimed(overview: Overview, *, is_shared: bool, verbose: bool) -> list
     unclaimed = "nothing is claimed by agents of this machine" if is_shared else "nothing is claimed"
     if verbose:
         return [f"{unclaimed}. Agents claim files by editing them"]
-    return [] if any(row.agents for row in overview.rows) else [f"no agent is active, and {unclaimed}"]
+    if any(row.agents for row in overview.rows):
+        return []
+    return [f"no agent is active, and {unclaimed}" if is_shared else "no agent is active"]
 
 
 def _next_step(context: Context, overview: Overview, here: Checkout, listed: Sequence[Listed]) -> list[str]:

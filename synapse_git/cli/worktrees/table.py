@@ -60,7 +60,7 @@ def _lines(worktree: WorktreeRow, reader: Reader, *, with_files: bool) -> list[d
         lines.append(
             {
                 Column.AGENT: reader.name(agent.name),
-                Column.STATE: _state(agent),
+                Column.STATE: _state(agent, reader),
                 Column.UNCOMMITTED: _uncommitted(agent.work, with_files=with_files),
                 Column.TASK: texts.said(agent.task, most=None) or agent.claimed,
             }
@@ -83,14 +83,16 @@ def _last_result(worktree: WorktreeRow) -> str:
     return f"last commit: {worktree.subject}" if worktree.subject else ""
 
 
-def _state(agent: Writer) -> str:
+def _state(agent: Writer, reader: Reader) -> str:
     if agent.asking:
         return "asks you"
     if agent.error:
         return "failed"
     if agent.is_blocked:
         return "blocked"
-    return "uncertain" if is_uncertain(agent.name) else agent.state
+    if agent.name.endswith(" or you") and not reader.is_agent:
+        return "may be yours"
+    return "one of them" if is_uncertain(agent.name) else agent.state
 
 
 def _uncommitted(work: Counts, *, with_files: bool) -> str:

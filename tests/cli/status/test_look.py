@@ -50,7 +50,7 @@ def test_status_of_nothing_says_what_to_do(box: Box) -> None:
     """No claims: on request, how agents get one; works outside of any repository."""
     ended = box.synapse("status", cwd=box.home)
     assert ended.code == 0
-    assert ended.out == "no agent is active, and nothing is claimed\n"
+    assert ended.out == "no agent is active\n"
     assert "Agents claim files by editing them" in box.synapse("status", "-v", cwd=box.home).out
 
 
