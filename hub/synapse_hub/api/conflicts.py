@@ -43,7 +43,7 @@ async def predicted(host: Host, services: Services, request: Request) -> Respons
 
 
 async def outlines(services: Services, request: Request) -> Response:
-    """``GET /v2/outlines?namespace=NAME``: `{machines, own, unheard, silent}`, what each machine has sent."""
+    """``GET /v2/outlines?namespace=NAME``: `{machines, own, own_bases, unheard, silent}`, what each machine has sent."""
     wanted = requests.filters(services, request, "namespace").get("namespace")
     namespaces = [name for name in services.team.known() if wanted in (None, name)]
     await services.peer_feeds.wait_for_news()
@@ -52,6 +52,7 @@ async def outlines(services: Services, request: Request) -> Response:
     document = {
         "machines": [machine for name in namespaces for machine in board.machines(name)],
         "own": {name: board.own(name) for name in namespaces},
+        "own_bases": {name: board.own_bases(name) for name in namespaces},
         "unheard": unheard,
         "silent": [machine for name in namespaces if name not in unheard for machine in board.silent(name)],
     }

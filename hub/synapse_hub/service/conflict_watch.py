@@ -92,7 +92,7 @@ class ConflictWatch:
 
     def _store(self, common_dir: str, findings: Findings) -> None:
         services = self._services
-        services.outlines.set_own(common_dir, findings.namespace, findings.outlines)
+        services.outlines.set_own(common_dir, findings.namespace, findings.outlines, findings.bases)
         if services.checkouts.predicted.get(common_dir, ()) == findings.conflicts:
             return
         services.checkouts.predicted[common_dir] = findings.conflicts

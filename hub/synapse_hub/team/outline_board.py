@@ -8,13 +8,14 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Collection, Sequence
+from itertools import chain
 from typing import Annotated
 
 import msgspec
 
 from synapse_git.base import texts
 from synapse_git.merging.outlines import outline
-from synapse_git.merging.outlines.outline import MAX_PER_MACHINE, Machine, Outline, OutlineId
+from synapse_git.merging.outlines.outline import MAX_BASES, MAX_PER_MACHINE, BaseTip, Machine, Outline, OutlineId
 from synapse_git.repo.branch_refs import RECENT_S
 from synapse_hub import hub_config
 from synapse_hub.team.membership import Membership
@@ -33,11 +34,14 @@ class Report(msgspec.Struct, frozen=True):
     namespace: str
     ids: Annotated[tuple[OutlineId, ...], msgspec.Meta(max_length=MAX_PER_MACHINE)]
     outlines: Annotated[tuple[msgspec.Raw, ...], msgspec.Meta(max_length=MAX_PER_MACHINE)] = ()
+    bases: Annotated[tuple[BaseTip, ...], msgspec.Meta(max_length=MAX_BASES)] = ()
 
     @classmethod
-    def of(cls, namespace: str, every: Sequence[Outline], new: Sequence[Outline]) -> Report:
+    def of(
+        cls, namespace: str, every: Sequence[Outline], new: Sequence[Outline], bases: Sequence[BaseTip] = ()
+    ) -> Report:
         encoded = tuple(msgspec.Raw(msgspec.json.encode(item)) for item in new)
-        return cls(namespace, tuple(item.id for item in every), encoded)
+        return cls(namespace, tuple(item.id for item in every), encoded, tuple(bases))
 
 
 def not_among(outlines: Sequence[Outline], sent: Sequence[Outline]) -> list[Outline]:
@@ -53,6 +57,7 @@ class OutlineBoard:
         self._team = team
         self._machines: dict[str, tuple[Machine, ...]] = {}
         self._own: dict[str, dict[str, Sequence[Outline]]] = {}
+        self._own_bases: dict[str, dict[str, Sequence[BaseTip]]] = {}
         self._listed: dict[str, Collection[str]] = {}
         self._subscribers: list[Callable[[], None]] = []
 
@@ -82,12 +87,19 @@ class OutlineBoard:
         by_id = {item.id: item for outlines in self._own.get(namespace, {}).values() for item in outlines}
         return tuple(sorted(by_id.values(), key=lambda item: -item.changed_at)[:MAX_PER_MACHINE])
 
-    def set_own(self, repository: str, namespace: str, outlines: Sequence[Outline]) -> None:
+    def own_bases(self, namespace: str) -> tuple[BaseTip, ...]:
+        """The newest tip of each base, from all this machine's clones."""
+        tips = chain.from_iterable(self._own_bases.get(namespace, {}).values())
+        newest = {tip.name: tip for tip in sorted(tips, key=lambda tip: tip.committed_at)}
+        return tuple(newest.values())[-MAX_BASES:]
+
+    def set_own(self, repository: str, namespace: str, outlines: Sequence[Outline], bases: Sequence[BaseTip]) -> None:
         """Replace the outlines of one of this machine's clones. ``namespace``: '' if it is in no team."""
-        for by_repository in self._own.values():
+        for by_repository in (*self._own.values(), *self._own_bases.values()):
             by_repository.pop(repository, None)
         if namespace:
             self._own.setdefault(namespace, {})[repository] = outlines
+            self._own_bases.setdefault(namespace, {})[repository] = bases
         self._announce()
 
     def receive(self, machine: str, report: Report, age_s: float = 0.0) -> list[str]:
@@ -104,7 +116,7 @@ class OutlineBoard:
             else:
                 by_id[decoded.id] = decoded
         outlines = tuple(by_id[name] for name in dict.fromkeys(report.ids) if name in by_id)
-        machines[machine] = Machine(machine, report.namespace, time.time() - age_s, outlines)
+        machines[machine] = Machine(machine, report.namespace, time.time() - age_s, outlines, report.bases)
         self._machines[report.namespace] = tuple(machines[name] for name in sorted(machines))
         self._announce()
         return [name for name in report.ids if name not in by_id]

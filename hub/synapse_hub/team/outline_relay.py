@@ -59,14 +59,16 @@ class OutlineRelay:
             if machine is sent or machine.name == peer:
                 continue
             self._sent[namespace, machine.name] = machine
-            report = Report.of(namespace, machine.outlines, not_among(machine.outlines, sent.outlines if sent else ()))
+            new = not_among(machine.outlines, sent.outlines if sent else ())
+            report = Report.of(namespace, machine.outlines, new, machine.bases)
             yield _encoded(Relayed(machine.name, max(time.time() - machine.heard_at, 0.0), report))
 
     def _own(self, namespace: str) -> Machine:
         sent, outlines, now = self._sent.get((namespace, self._team.id)), self._board.own(namespace), time.time()
-        if sent and sent.outlines == outlines and abs(now - sent.heard_at) < _OWN_HEARTBEAT_S:
+        bases = self._board.own_bases(namespace)
+        if sent and (sent.outlines, sent.bases) == (outlines, bases) and abs(now - sent.heard_at) < _OWN_HEARTBEAT_S:
             return sent
-        return Machine(self._team.id, namespace, now, outlines)
+        return Machine(self._team.id, namespace, now, outlines, bases)
 
 
 def receive(board: OutlineBoard, team: Membership, peer: str, raw: msgspec.Raw) -> None:

@@ -33,6 +33,7 @@ class _Link:
     """What one owner has of this machine's outlines. ``due_at``: the monotonic time of the next heartbeat or retry."""
 
     sent: dict[str, Outline] = field(default_factory=dict)
+    bases: tuple[outline.BaseTip, ...] = ()
     due_at: float = 0.0
     has_failed: bool = False
 
@@ -77,10 +78,11 @@ class OutlineSender:
         while True:
             link, own = self._links.setdefault(namespace, _Link()), self.board.own(namespace)
             new = not_among(own, [*link.sent.values()])[:_PER_REQUEST]
-            has_changed = bool(new) or len(own) != len(link.sent)
+            bases = self.board.own_bases(namespace)
+            has_changed = bool(new) or len(own) != len(link.sent) or bases != link.bases
             if time.monotonic() < link.due_at and (link.has_failed or not has_changed):
                 return
-            report = Report.of(namespace, own, new)
+            report = Report.of(namespace, own, new, bases)
             reply = await self._forwarder.ask(owner, ROUTE, msgspec.json.encode(report))
             if isinstance(reply, Refusal) or reply.reason:  # `team status` says why the owner cannot be reached
                 link.sent, link.has_failed, link.due_at = {}, True, time.monotonic() + _RETRY_S
@@ -89,4 +91,5 @@ class OutlineSender:
             missing = () if new else reply.document.get("missing", ())
             kept = {name: item for name, item in link.sent.items() if name in report.ids and name not in missing}
             link.sent = kept | {item.id: item for item in new}
+            link.bases = bases
             link.has_failed, link.due_at = False, time.monotonic() + _HEARTBEAT_S

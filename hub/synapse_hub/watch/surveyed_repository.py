@@ -15,7 +15,7 @@ import msgspec
 from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.merging.conflict import Conflict, LeftOut
 from synapse_git.merging.outlines import outlining
-from synapse_git.merging.outlines.outline import Agent, Machine, Outline
+from synapse_git.merging.outlines.outline import Agent, BaseTip, Machine, Outline
 from synapse_git.merging.outlines.sides import Source
 from synapse_git.merging.outlines.sources import Recorded
 from synapse_git.merging.outlines.survey import Survey
@@ -44,6 +44,7 @@ class Findings(NamedTuple):
     conflicts: Sequence[Conflict] = ()
     outlines: Sequence[Outline] = ()
     left_out: Sequence[LeftOut] = ()
+    bases: Sequence[BaseTip] = ()
 
 
 class Surroundings(Protocol):
@@ -165,7 +166,8 @@ class SurveyedRepository:
             if state != self._published:
                 conflicts = self._dated([found for source in survey.own() for found in _all_of(survey, source)])
                 outlines = outlining.outlines(survey, agents) if namespace else ()
-                self._publish(Findings(namespace, conflicts, outlines, (*survey.finder.left_out.values(),)))
+                bases = survey.base_tips() if namespace else ()
+                self._publish(Findings(namespace, conflicts, outlines, (*survey.finder.left_out.values(),), bases))
                 self._published, self._changed_at = state, time.monotonic()
             elif time.monotonic() > self._changed_at + _IDLE_READER_S:
                 survey.close()

@@ -56,6 +56,7 @@ class Report:
             "unknown_elsewhere": [*map(_remote_gap_document, self.remote.gaps)],
             "breaks": [*map(self._breaks_document, self.local.breaks)],
             "breaks_elsewhere": msgspec.to_builtins(self.remote.breaks),
+            "unfetched": dict(self.remote.unfetched),
             "breaks_left_out": msgspec.to_builtins(self._left_out),
         }
 
@@ -101,6 +102,9 @@ class Report:
             paragraphs.append(["Could not compare", *gaps])
         if self._left_out:
             paragraphs.append(break_wording.left_out(self._left_out))
+        for base, machines in self.remote.unfetched.items():
+            where = texts.few(machines)
+            paragraphs.append([f"{base} is newer on {where} than here. To compare with its new commits: git fetch"])
         if summary := self._summary(is_alone=not paragraphs):
             paragraphs.append([summary])
         return "\n\n".join("\n".join(lines) for lines in paragraphs)
@@ -111,7 +115,8 @@ class Report:
             return ""
         named = {party for found in self.local.conflicts for party in (found.ours, found.theirs) if not party.is_base}
         rest = self.looked_at - len(named | {gap.side for gap in self.local.gaps})
-        if self.local.gaps or self.remote.gaps or self.remote.warning or self.remote.is_outdated or self._left_out:
+        is_behind = self.remote.is_outdated or self.remote.unfetched
+        if self.local.gaps or self.remote.gaps or self.remote.warning or is_behind or self._left_out:
             return "No conflict was found in what could be compared" if rest and not named else ""
         if is_alone:
             return _all_is_clean(rest)

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from functools import partial
+from types import MappingProxyType
 from typing import NamedTuple
 
 from synapse_git.cli.common import other_hosts
@@ -21,6 +22,7 @@ class Remote(NamedTuple):
     """``warning``: why nothing at all was compared. ``gaps``: the sides and machines that were not.
 
     ``is_outdated``: the owner cannot be reached, so ``machines`` has only their last reports.
+    ``unfetched``: by the name of a base, the machines that have a newer commit of it.
     """
 
     conflicts: Sequence[Conflict] = ()
@@ -30,6 +32,7 @@ class Remote(NamedTuple):
     breaks: Sequence[Conflict] = ()
     is_outdated: bool = False
     left_out: Sequence[LeftOut] = ()
+    unfetched: Mapping[str, list[str]] = MappingProxyType({})
 
 
 def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party], bool]) -> Remote:
@@ -41,6 +44,7 @@ def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party]
     conflicts, breaks, gaps = [], [], dict[Party, Gap]()
     with closing(Survey(here, records.get, is_named)) as survey:
         survey.refresh(here, reported.machines)
+        unfetched = survey.unfetched_bases()
         for source in survey.own() if survey.has_remote_sides() else ():
             conflicts += [found for found in survey.conflicts(source) if found.theirs.is_remote]
             breaks += [found for found in survey.breaks(source) if found.theirs.is_remote]
@@ -50,7 +54,7 @@ def find(context: Context, worktrees: Sequence[Side], is_named: Callable[[Party]
     if project and reported.machines:
         is_outdated = _is_out_of_reach(context, project.namespace)
     all_gaps = [*gaps.values(), *reported.gaps]
-    return Remote(conflicts, reported.machines, reported.warning, all_gaps, breaks, is_outdated, left_out)
+    return Remote(conflicts, reported.machines, reported.warning, all_gaps, breaks, is_outdated, left_out, unfetched)
 
 
 def _is_out_of_reach(context: Context, namespace: str) -> bool:

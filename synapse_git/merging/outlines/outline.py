@@ -115,6 +115,14 @@ class Outline(msgspec.Struct, frozen=True, kw_only=True):
         return max(self.files_total - len(self.files), 0)
 
 
+class BaseTip(msgspec.Struct, frozen=True):
+    """A base on the remote, as a machine last fetched or pushed it. ``committed_at``: in Unix seconds."""
+
+    name: _Name
+    commit: _Commit
+    committed_at: float
+
+
 class Machine(msgspec.Struct, frozen=True):
     """Another machine's outlines in one team. ``heard_at``: its last report, in Unix seconds of this machine."""
 
@@ -122,6 +130,7 @@ class Machine(msgspec.Struct, frozen=True):
     namespace: str
     heard_at: float
     outlines: tuple[Outline, ...]
+    bases: tuple[BaseTip, ...] = ()
 
 
 def within_limit(outline: Outline, tracked: int) -> Outline:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 
-from synapse_git.base.repo_paths import from_wire
+from synapse_git.base.repo_paths import from_wire, show
 from synapse_git.history import sharing
 from synapse_git.merging import changelogs, gaps
 from synapse_git.merging.attributes import Attributes
@@ -17,7 +17,7 @@ from synapse_git.merging.outlines import other_changes
 from synapse_git.merging.outlines.commit_graph import CommitGraph
 from synapse_git.merging.outlines.comparison import Comparison
 from synapse_git.merging.outlines.contents import Contents
-from synapse_git.merging.outlines.outline import Machine
+from synapse_git.merging.outlines.outline import MAX_NAME_CHARACTERS, BaseTip, Machine
 from synapse_git.merging.outlines.rivals import Rivals, name_on_remote
 from synapse_git.merging.outlines.side_cache import SideCache
 from synapse_git.merging.outlines.sides import LocalSide, PeerSide, Side, Source
@@ -125,6 +125,31 @@ class Survey:
 
     def base_of(self, source: Source) -> Base:
         return self._known()[1].base_of(source)
+
+    def base_tips(self) -> list[BaseTip]:
+        """The fetched tips of the bases that `own` lead to."""
+        tips = {}
+        for source in self.own():
+            with suppress(git.GitFailed):  # `gaps` names it
+                for line in self.base_of(source).lines:
+                    if line.remote:
+                        name = show(line.name)[:MAX_NAME_CHARACTERS]
+                        tips[name] = BaseTip(name, line.remote.commit, line.remote.committed_at)
+        return list(tips.values())
+
+    def unfetched_bases(self) -> dict[str, list[str]]:
+        """By the name of a base, the machines that have a newer commit of it. No outline has that merged work."""
+        if not self._machines:
+            return {}
+        own = {tip.name: tip for tip in self.base_tips()}
+        newer: dict[str, list[str]] = {}
+        for machine in self._machines:
+            for tip in machine.bases:
+                # An older commit may be missing too, in a shallow clone or after a forced push.
+                is_later = tip.name in own and tip.committed_at >= own[tip.name].committed_at
+                if is_later and not self.graph.has(tip.commit):
+                    newer.setdefault(tip.name, []).append(machine.name)
+        return newer
 
     def is_copy(self, source: Source) -> bool:
         return not self._is_named(source.party) and self._known()[1].is_copy(source)
