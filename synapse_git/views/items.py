@@ -22,6 +22,7 @@ class Kind(StrEnum):
     STALLED_LANDING = "stalled_landing"
     FAILED_LANDING = "failed_landing"
     CONFLICT = "conflict"
+    MESSAGE = "message"
     FINISHED = "finished"
 
 
@@ -77,7 +78,7 @@ class Item(NamedTuple):
     @property
     def advice_anywhere(self) -> str:
         """``advice`` with a command that works in any directory. Some kinds have such a command already."""
-        if self.kind in (Kind.QUESTION, Kind.LOSS, Kind.STASHED):
+        if self.kind in (Kind.QUESTION, Kind.LOSS, Kind.STASHED, Kind.MESSAGE):
             return self.advice
         directory = self.repository.removesuffix("/.git")
         return self.advice.replace("synapse-git ", f"synapse-git -C {texts.shell(directory)} ", 1)

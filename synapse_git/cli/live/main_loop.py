@@ -23,6 +23,7 @@ from synapse_git.cli.live.terminal import Terminal
 from synapse_git.cli.log.command import hub_grants
 from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views.items import Kind
 from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.overview import Snapshot, Update
 
@@ -85,7 +86,7 @@ class _LiveView:
             trees = {"", self._here.tree(), *(worktree.worktree for worktree in worktrees)}
             news = [event for event in news if event.worktree in trees]
             activity = [event for event in activity if event.repository == repository]
-            needs = [item for item in needs if item.repository == repository]
+            needs = [item for item in needs if item.repository == repository or item.kind is Kind.MESSAGE]
             machines = [machine for machine in machines if machine.namespace == project]
         return View(in_stable_order(worktrees), news, activity, ahead, needs, machines)
 

@@ -23,6 +23,7 @@ _NEEDS = {
     Kind.STALLED_LANDING: ("?", "yellow"),
     Kind.FAILED_LANDING: ("✕", "red"),
     Kind.CONFLICT: ("◆", "yellow"),
+    Kind.MESSAGE: ("●", "yellow"),
     Kind.FINISHED: ("●", "cyan"),
 }
 _MARKS = {
@@ -82,7 +83,7 @@ def _need(item: ListedItem, text: str) -> Text:
         line.append(". Press a", "bold")
     elif item.kind == Kind.LOSS:
         line.append(". Press l", "bold")
-    elif item.kind in (Kind.CONFLICT, Kind.STASHED):
+    elif item.kind in (Kind.CONFLICT, Kind.STASHED, Kind.MESSAGE):
         line.append(f". {item.advice}", "dim")
     elif item.detail:
         detail = texts.said(item.detail, most=None)

@@ -89,14 +89,19 @@ class Claims(NamedTuple):
 
 
 def of_colleagues(context: Context, here: Checkout) -> list[Claim]:
-    """The claims that other machines have reported on files that are changed in ``here``."""
-    from synapse_git.client import claiming
-
+    """The claims that other machines have reported in the project of ``here``."""
     reported = []
     for machine in other_hosts.other_machines(context):
         for claim in machine["claims"]:
             if (claim["namespace"], claim["worktree"]) == (here.namespace(), ""):
                 reported.append(claim)
+    return reported
+
+
+def on_changed_files(reported: list[Claim], here: Checkout) -> list[Claim]:
+    """Those of the colleagues' claims that cover a file which is changed in ``here``."""
+    from synapse_git.client import claiming
+
     if not reported:
         return []
     try:

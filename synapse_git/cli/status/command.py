@@ -25,7 +25,7 @@ from synapse_git.cli.status import needs as status_needs
 from synapse_git.cli.status import warnings as status_warnings
 from synapse_git.cli.status import worktrees as status_worktrees
 from synapse_git.cli.status.agents import Writers
-from synapse_git.cli.status.claims import Claims, of_colleagues
+from synapse_git.cli.status.claims import Claims, of_colleagues, on_changed_files
 from synapse_git.cli.status.warnings import Warnings
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.cli.worktrees import table as worktree_table
@@ -98,6 +98,7 @@ class Overview(NamedTuple):
     tree: str
     namespace: str
     now: float
+    colleagues_claims: int
 
     @property
     def names(self) -> dict[str, str]:
@@ -171,10 +172,21 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
             document |= {"hosts": hosts, "machines": machines}
         output.structure(msgspec.to_builtins(document))
     else:
+        colleagues = []
         if here and not all_hosts and here.owned_elsewhere():
-            claims += map(dict, of_colleagues(context, here))
+            colleagues = of_colleagues(context, here)
+            claims += map(dict, on_changed_files(colleagues, here))
         overview = Overview(
-            items, claims, shown, worktree_rows.by_urgency(rows), hosts, machines, tree, namespace, reply.now
+            items,
+            claims,
+            shown,
+            worktree_rows.by_urgency(rows),
+            hosts,
+            machines,
+            tree,
+            namespace,
+            reply.now,
+            len(colleagues),
         )
         _print(context, overview, here, warnings, verbose=verbose)
     output.flush()
@@ -251,6 +263,8 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         *(_next_step(context, overview, here, listed) if here else ()),
         *map(output.offer, _offers(context, overview.namespace if here else "")),
     ]
+    if overview.colleagues_claims:
+        last.append(f"your colleagues have {texts.count(overview.colleagues_claims, 'claim')}")
     sections = [
         partial(output.result, "\n".join(lines))
         for lines in (needs, _table(overview, old, reader, width, here), notes)

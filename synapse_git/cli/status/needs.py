@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import textwrap
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 
 from msgspec import structs
@@ -13,9 +13,11 @@ from synapse_git.base import texts
 from synapse_git.cli.common import columns
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status.worktrees import Worktree
+from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import backlog, needs_you, side_by_side, worktree_rows
+from synapse_git.views import backlog, colleague_messages, needs_you, side_by_side, worktree_rows
 from synapse_git.views.branch_states import BranchState
+from synapse_git.views.colleague_messages import UnreadMessage
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind, ListedItem
 from synapse_git.views.reader import Reader
@@ -35,7 +37,16 @@ def find(context: Context, worktrees: Sequence[Worktree], conflicts: Predicted) 
 
     backlogs = side_by_side.read_each(set(repositories.values()), read)
     stored = [item for items in backlogs.values() for item in items]
+    if repositories and hub_client.Asker.pending and reader.is_person(hub_client.Asker.agent):
+        stored += colleague_messages.items(_unread(context), min(repositories.values()))
     return needs_you.find(context.hub, repositories, stored, conflicts, reader)
+
+
+def _unread(context: Context) -> Iterator[UnreadMessage]:
+    page = context.query("/v2/messages", agent=context.agent).document
+    clock_ahead = time.time() - page["now"]
+    for message in page["messages"]:
+        yield UnreadMessage(message["seq"], message["sender"], message["body"], message["timestamp"] + clock_ahead)
 
 
 def _branches(worktrees: Sequence[Worktree], repository: str) -> Mapping[str, BranchState]:

@@ -13,8 +13,9 @@ from synapse_git.agents import agent_names, agent_tasks, pending_calls
 from synapse_git.base import files, layout
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.landing.model import activity, results
-from synapse_git.views import backlog, branch_states, conflict_items, needs_you
+from synapse_git.views import backlog, branch_states, colleague_messages, conflict_items, needs_you
 from synapse_git.views.branch_states import BranchState
+from synapse_git.views.colleague_messages import UnreadMessage
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item
 from synapse_git.views.reader import Reader
@@ -36,6 +37,7 @@ class Attention:
 
     def __init__(self, hub: Hub, checkouts: CheckoutMemory) -> None:
         self._hub = hub
+        self._person = agent_names.person(os.environ)
         self._checkouts = checkouts
         self._backlogs = Refreshed[str, list[Item]]()
         # By repository: the stamp of its branches, and their states.
@@ -53,7 +55,8 @@ class Attention:
             entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
             worktrees = {from_wire(entry.root): entry.repository for entry in entries if entry.repository}
             conflicts = dict(self._checkouts.predicted)
-            self._reading = asyncio.ensure_future(in_own_thread(self._read, worktrees, conflicts, at_once))
+            messages = self._messages()
+            self._reading = asyncio.ensure_future(in_own_thread(self._read, worktrees, conflicts, messages, at_once))
             self._reading_since = time.monotonic()
             await self._await_reading(patience_s)
         return self._items
@@ -63,13 +66,26 @@ class Attention:
         repositories = {entry.repository for entry in self._hub.state.worktrees.values()} - {""}
         losses = [self._checkouts.watched(worktree).lost for worktree in self._hub.state.worktrees]
         conflicts = [item.key for item in conflict_items.added_to((), self._checkouts.predicted)]
-        signs = losses, conflicts, await in_own_thread(_signs_on_disk, repositories)
+        messages = [item.key for item in self._messages()]
+        signs = losses, conflicts, messages, await in_own_thread(_signs_on_disk, repositories)
         if signs != self._signs:
             self._signs, self._polls_left = signs, _POLLS_AFTER_A_CHANGE
         if not self._polls_left:
             return []
         self._polls_left -= 1
         return await self.items(at_once=True)
+
+    def _messages(self) -> list[Item]:
+        """Colleagues' messages to the person, listed under a repository that is in a team."""
+        state = self._hub.state
+        clock_ahead = time.time() - self._hub.now()
+        unread = []
+        for mail in state.mail.box(self._person):
+            unread.append(UnreadMessage(mail.seq, mail.sent.sender, mail.sent.body, mail.sent.at + clock_ahead))
+        for entry in state.worktrees.values():
+            if entry.repository and not entry.namespace.startswith("local:"):
+                return colleague_messages.items(unread, entry.repository)
+        return []
 
     async def _await_reading(self, patience_s: float) -> None:
         if (reading := self._reading) is None:
@@ -79,11 +95,13 @@ class Attention:
             self._reading = None
             self._items = reading.result()
 
-    def _read(self, worktrees: Mapping[str, str], conflicts: Predicted, at_once: bool) -> list[Item]:
-        reader = Reader(agent_names.person(os.environ))
+    def _read(
+        self, worktrees: Mapping[str, str], conflicts: Predicted, messages: list[Item], at_once: bool
+    ) -> list[Item]:
+        reader = Reader(self._person)
         sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}
         backlogs = self._backlogs.get(sources, at_once=at_once)
-        return needs_you.find(os.environ, worktrees, chain.from_iterable(backlogs.values()), conflicts, reader)
+        return needs_you.find(os.environ, worktrees, chain(messages, *backlogs.values()), conflicts, reader)
 
     def _source(self, repository: str, reader: Reader) -> Source[list[Item]]:
         """The hub starts Git only in guarded repositories."""

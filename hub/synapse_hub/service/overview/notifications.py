@@ -38,7 +38,7 @@ _MOST_SAID = 1000
 _BEFORE_START_S = 60.0
 _SAME_CALL_S = 2.0
 # An agent may repeat its call, and the hub finds a conflict again after a pause or a restart. Neither is news.
-_QUIET_S = {Kind.QUESTION: ALLOW_SECONDS, Kind.CONFLICT: 86_400.0}
+_QUIET_S = {Kind.QUESTION: ALLOW_SECONDS, Kind.CONFLICT: 86_400.0, Kind.MESSAGE: 86_400.0}
 _MAC = ("on run argv", "display notification (item 2 of argv) with title (item 1 of argv)", "end run")
 
 
