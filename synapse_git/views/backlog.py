@@ -183,7 +183,10 @@ def _failed_landings(env: Mapping[str, str], repository: str, states: Branches) 
 
 def _is_in_main(repository: str, commit: str, *, by_pr: bool) -> bool:
     lines = mainlines.read(repository)
-    return lines.main is not None and git.is_ancestor(repository, commit, lines.target(lines.main, by_pr=by_pr).commit)
+    if lines.main is None:
+        return False
+    main = lines.target(lines.main, by_pr=by_pr).commit
+    return not git.output(repository, "rev-list", "--max-count=1", f"{main}..{commit}", "--")
 
 
 def _failed_landing(repository: str, root: str, result: Result) -> Item:

@@ -69,9 +69,7 @@ class BranchState(NamedTuple):
 
     @property
     def has_failed(self) -> bool:
-        """Did its last landing fail, with no commit since, and no merge by other means?"""
-        if self.remote is OnRemote.MERGED:
-            return False
+        """Did its last landing fail, with no commit since?"""
         return bool(self.landing and self.landing.failure and self.landing.tip == self.head)
 
 

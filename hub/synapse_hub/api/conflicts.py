@@ -43,7 +43,7 @@ async def predicted(host: Host, services: Services, request: Request) -> Respons
 
 
 async def outlines(services: Services, request: Request) -> Response:
-    """``GET /v2/outlines?namespace=NAME``: `{machines, own, own_bases, unheard, silent}`, what each machine has sent."""
+    """``GET /v2/outlines?namespace=NAME``: `{machines, own, own_bases, unheard, silent}`, as each has sent them."""
     wanted = requests.filters(services, request, "namespace").get("namespace")
     namespaces = [name for name in services.team.known() if wanted in (None, name)]
     await services.peer_feeds.wait_for_news()

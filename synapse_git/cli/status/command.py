@@ -256,15 +256,15 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
     ]
     claims = _claims(overview, here)
     is_shared = overview.hosts is None and _is_shared(context, here)
-    last = [
-        *claims.lines(reader, width, verbose=verbose),
+    last = claims.lines(reader, width, verbose=verbose)
+    if overview.colleagues_claims:
+        last.append(f"your colleagues have {texts.count(overview.colleagues_claims, 'claim')}")
+    last += [
         *_if_unclaimed(overview, is_shared=is_shared, verbose=verbose),
         *status_worktrees.checks(listed, overview.names, overview.tree if here else "", verbose=verbose),
         *(_next_step(context, overview, here, listed) if here else ()),
         *map(output.offer, _offers(context, overview.namespace if here else "")),
     ]
-    if overview.colleagues_claims:
-        last.append(f"your colleagues have {texts.count(overview.colleagues_claims, 'claim')}")
     sections = [
         partial(output.result, "\n".join(lines))
         for lines in (needs, _table(overview, old, reader, width, here), notes)

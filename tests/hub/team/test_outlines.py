@@ -69,6 +69,16 @@ def test_outlines_need_a_choice_survive_restarts_and_end_with_the_merge(box, tmp
         until(lambda: paths_of(a, "b") == [])
 
 
+def test_conflicts_says_to_fetch_while_a_colleagues_base_is_newer(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (a, b):
+        for ahead, behind in ((a, b), (b, a)):
+            ahead.done("sh", "-ec", "echo more >>src/b.py; git commit -qam more; git push -q origin main")
+            assert "git fetch" not in ahead.synapse("conflicts").out
+            until(lambda behind=behind: "git fetch" in behind.synapse("conflicts").out)
+            behind.done("git", "pull", "-q", "origin", "main")
+            assert behind.synapse("conflicts", "--json").json()["unfetched"] == {}
+
+
 def test_a_member_that_restarts_without_its_owner_does_not_report_a_clean_result(box, tmp_path):
     with pair(box, tmp_path, "--edits", "warn") as (a, b):
         a.stop_hub()

@@ -143,6 +143,7 @@ def test_the_person_is_shown_that_a_turn_ends_on_another_branch(box, agent):
     prompt_after(agent, "true")
     assert "has moved" not in agent.run("git switch main").told
     assert "from feat to main, with the uncommitted edits in src/a.py" in shown_at_stop(agent)
+    assert not shown_at_stop(agent)
     cursor = SimulatedAgent.started(box, box.cwd, program="cursor")
     payload = cursor.recorded("start") | {"hook_event_name": "beforeSubmitPrompt", "prompt": "go back"}
     cursor.fire("beforeSubmitPrompt", json.dumps(payload).encode())

@@ -1,0 +1,54 @@
+"""One problem is one item of what needs the person, and what is no problem is none."""
+
+import pytest
+
+from synapse_git.agents.agent_tasks import AgentTask
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.support import shop
+from tests.support.shop import as_person
+
+
+def items(box):
+    return box.synapse("status", "--json").json()["needs_you"]
+
+
+def test_a_failed_turn_with_changes_is_one_item_until_its_branch_lands(box):
+    shop.create(box)
+    agent = shop.in_worktree(box, "search", "Add a search")
+    agent.write("search.py")
+    agent.run("git add . && git commit -qm search")
+    agent.event("StopFailure", error="rate_limit")
+    assert [(item["kind"], item["turns"], item["detail"]) for item in items(box)] == [("error", [1], "rate limit")]
+    print(box.done("synapse-git", "status"))
+    box.done("synapse-git", "land", "search")
+    assert items(box) == []
+
+
+def test_a_failed_landing_stands_for_its_break_until_the_branch_is_merged(box):
+    shop.create(box)
+    box.write("prices.py", "def clamp(price):\n    return price\n")
+    as_person(box, "git add . && git commit -qm prices && git worktree add -q ../own")
+    box.write("../own/sale.py", "from prices import clamp\n\nclamp(1)\n")
+    box.write("prices.py", "def limit(price):\n    return price\n")
+    as_person(box, "git commit -qam rename && cd ../own && git add . && git commit -qm sale")
+    assert [item["kind"] for item in items(box)] == ["conflict"]
+    as_person(box, "git config synapse.land.test false; synapse-git land own")
+    print(box.done("synapse-git", "status"))
+    assert [item["kind"] for item in items(box)] == ["failed_landing"]
+    as_person(box, "git worktree remove ../own && git merge -q --no-edit own")
+    assert items(box) == []
+
+
+def test_the_persons_edit_in_their_own_claim_is_no_warning(box):
+    shop.create(box)
+    agent = SimulatedAgent.started(box)
+    box.done("synapse-git", "claim", "README.md")
+    box.write("README.md", "# Mine\n")
+    agent.run("true")
+    status = box.synapse("status").text
+    assert "README.md" in status and "somebody changed" not in status and "inbox" not in status
+
+
+@pytest.mark.parametrize("prompt", ["fix the login", "ok, now add tests", "ログインを直して"])
+def test_a_short_prompt_is_the_task_unless_it_is_a_mere_reply(prompt):
+    assert AgentTask("first").with_prompt(prompt).with_prompt("Yes, go ahead!").shown == prompt
