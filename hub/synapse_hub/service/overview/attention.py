@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from itertools import chain
 
@@ -47,9 +47,11 @@ class Attention:
         self._items: list[Item] = []
         self._signs: object = None
         self._polls_left = 0
+        self._was_asked = False
 
     async def items(self, *, at_once: bool, patience_s: float = _PATIENCE_S) -> list[Item]:
         """Of all repositories. ``at_once``: also read what was read a moment ago."""
+        self._was_asked = True
         await self._await_reading(patience_s)  # one that began earlier may have missed the latest change
         if self._reading is None:
             entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
@@ -61,15 +63,21 @@ class Attention:
             await self._await_reading(patience_s)
         return self._items
 
-    async def items_if_changed(self) -> list[Item]:
-        """For polling. Empty unless a turn, a question, a loss, a landing or a conflict may have added one."""
+    async def items_if_changed(self, is_wanted: Callable[[str], bool]) -> list[Item] | None:
+        """For polling. Empty unless a turn, a question, a loss, a landing or a conflict may have added one.
+
+        None if nothing was read after such a change, because no repository ``is_wanted`` and no view has asked yet.
+        """
         repositories = {entry.repository for entry in self._hub.state.worktrees.values()} - {""}
         losses = [self._checkouts.watched(worktree).lost for worktree in self._hub.state.worktrees]
         conflicts = [item.key for item in conflict_items.added_to((), self._checkouts.predicted)]
-        messages = [item.key for item in self._messages()]
-        signs = losses, conflicts, messages, await in_own_thread(_signs_on_disk, repositories)
+        signs = losses, conflicts, await in_own_thread(_signs_on_disk, repositories)
         if signs != self._signs:
-            self._signs, self._polls_left = signs, _POLLS_AFTER_A_CHANGE
+            self._signs = signs
+            # A status line cannot wait for a slow reading, so the list stays fresh once it has been asked for.
+            if not self._was_asked and not await in_own_thread(lambda: any(map(is_wanted, repositories))):
+                return None
+            self._polls_left = _POLLS_AFTER_A_CHANGE
         if not self._polls_left:
             return []
         self._polls_left -= 1

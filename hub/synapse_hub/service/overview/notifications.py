@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from synapse_git.agents import agent_names, pending_calls
-from synapse_git.base import trusted_programs
+from synapse_git.base import layout, trusted_programs
 from synapse_git.base.bounded import trim
 from synapse_git.base.constants import ALLOW_SECONDS, LANDING, NOTICE_COALESCE_SECONDS
 from synapse_git.base.errors import CheckoutError
@@ -38,7 +38,7 @@ _MOST_SAID = 1000
 _BEFORE_START_S = 60.0
 _SAME_CALL_S = 2.0
 # An agent may repeat its call, and the hub finds a conflict again after a pause or a restart. Neither is news.
-_QUIET_S = {Kind.QUESTION: ALLOW_SECONDS, Kind.CONFLICT: 86_400.0, Kind.MESSAGE: 86_400.0}
+_QUIET_S = {Kind.QUESTION: ALLOW_SECONDS, Kind.CONFLICT: 86_400.0}
 _MAC = ("on run argv", "display notification (item 2 of argv) with title (item 1 of argv)", "end run")
 
 
@@ -80,8 +80,12 @@ class Notifications:
             self._checking = asyncio.create_task(self._check())
 
     async def _check(self) -> None:
-        items = await self._attention.items_if_changed()
-        new = [item for item in items if _is_new(item, self._handled)]
+        items = await self._attention.items_if_changed(_is_on_in)
+        if items is None:
+            self._started = time.time()  # turning notifications on must not replay all that came before
+            return
+        # `follow` tells of messages.
+        new = [item for item in items if item.kind is not Kind.MESSAGE and _is_new(item, self._handled)]
         self._handled |= {item.key: item.at for item in new}
         trim(self._handled, _MOST_SAID)
         if recent := [item for item in new if item.at > self._started - _BEFORE_START_S]:
@@ -113,6 +117,13 @@ def _show_news(found: News, root: str) -> None:
     is_question = any(call.agent == found.agent and call.at > time.time() - _SAME_CALL_S for call in calls)
     if not is_question and _is_wanted(root):
         _show(found.agent, found.text)
+
+
+def _is_on_in(repository: str) -> bool:
+    """As `_is_wanted` for a shared git dir, and without starting Git while its settings are unchanged."""
+    with suppress(CheckoutError):
+        return layout.has_guard(repository) and settings.NOTIFY.is_on(git_config.cached(repository).settings)
+    return False
 
 
 def _is_wanted(directory: str) -> bool:
