@@ -95,8 +95,10 @@ class OutlineBoard:
 
     def set_own(self, repository: str, namespace: str, outlines: Sequence[Outline], bases: Sequence[BaseTip]) -> None:
         """Replace the outlines of one of this machine's clones. ``namespace``: '' if it is in no team."""
-        for by_repository in (*self._own.values(), *self._own_bases.values()):
+        for by_repository in self._own.values():
             by_repository.pop(repository, None)
+        for tips in self._own_bases.values():
+            tips.pop(repository, None)
         if namespace:
             self._own.setdefault(namespace, {})[repository] = outlines
             self._own_bases.setdefault(namespace, {})[repository] = bases
