@@ -20,11 +20,12 @@ from synapse_git.cli.live.diff import Remarks, Spot
 from synapse_git.cli.live.selection import Row, Selected, root_of
 from synapse_git.cli.review import comment
 from synapse_git.cli.review.comment_place import context_at
+from synapse_git.views.patch_files import Line
 from synapse_git.views.review import BRANCH
 from synapse_git.views.worktree_rows import is_uncertain
 
 # The root of the worktree, the path and the line.
-_Key = tuple[str, str, diff.Line]
+_Key = tuple[str, str, Line]
 
 
 class _Draft(NamedTuple):

@@ -1,10 +1,8 @@
-"""A patch in the live view: its files, and its lines with their numbers."""
+"""A patch in the live view: its drawn lines, and where they are in the file now."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from rich.cells import chop_cells
@@ -13,36 +11,12 @@ from rich.text import Text
 from synapse_git.base import repo_paths
 from synapse_git.cli.live import widgets
 from synapse_git.views.changed_words import Ranges
-from synapse_git.views.patch_paths import unquoted
+from synapse_git.views.patch_files import File, Line
 
-_HEADER = "diff --git "
-_HUNK = re.compile(r"@@ -\S+ \+(\d+)\S* @@ ?(.*)")
-_NOTES = {"new file": "new", "deleted": "deleted", "Binary": "binary", "new mode": "mode changed"}
 _STYLES = {"+": "green", "-": "red", " ": "", "@": "dim cyan"}
 _CHANGED_WORD = "bold underline"
 _NUMBER_WIDTH = 4
 _NEIGHBOURS = 5
-
-
-class Line(NamedTuple):
-    """``sign``: as in the patch, ``@`` between two hunks. ``number``: in the new file, 0 for none."""
-
-    sign: str
-    number: int
-    text: str
-
-
-@dataclass
-class File:
-    """``old_path``: '' unless it was renamed. ``words``: the changed ones, by the index of their line."""
-
-    path: str
-    old_path: str = ""
-    notes: list[str] = field(default_factory=list)
-    lines: list[Line] = field(default_factory=list)
-    words: dict[int, Ranges] = field(default_factory=dict)
-    added: int = 0
-    removed: int = 0
 
 
 class Spot(NamedTuple):
@@ -65,56 +39,6 @@ class Drawn(NamedTuple):
 
 Remarks = Mapping[tuple[str, Line], str]
 """The person's unsent comments, by path and line."""
-
-
-def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[File]:
-    """Split a patch into its files. ``words``: as `changed_words.find` gives them."""
-    files: list[File] = []
-    number = None
-    for at, line in enumerate(patch.split("\n")):
-        if line.startswith(_HEADER):
-            names = line.removeprefix(_HEADER)  # without a rename, both halves are the same name
-            files.append(File(unquoted(names[(len(names) + 1) // 2 :])[2:]))
-            number = None
-        elif files and (hunk := _HUNK.match(line)):
-            files[-1].lines += [Line("@", 0, hunk[2])] if number is not None else []
-            number = int(hunk[1])
-        elif files and number is None:
-            _read_header(files[-1], line)
-        elif number is not None and line[:1] in ("+", "-", " "):
-            file, sign = files[-1], line[0]
-            if words and at in words:
-                file.words[len(file.lines)] = words[at]
-            file.lines.append(Line(sign, 0 if sign == "-" else number, line[1:]))
-            file.added += sign == "+"
-            file.removed += sign == "-"
-            number += sign != "-"
-    return _each_once(files)
-
-
-def _each_once(files: Sequence[File]) -> list[File]:
-    """The patches of several turns follow each other, and may change the same file."""
-    by_path: dict[str, File] = {}
-    for file in files:
-        first = by_path.setdefault(file.path, file)
-        if first is not file:
-            first.lines.append(Line("@", 0, "and then"))
-            for at, ranges in file.words.items():
-                first.words[len(first.lines) + at] = ranges
-            first.lines += file.lines
-            first.added += file.added
-            first.removed += file.removed
-    return [*by_path.values()]
-
-
-def _read_header(file: File, line: str) -> None:
-    if line.startswith("rename from "):
-        file.old_path = unquoted(line.removeprefix("rename from "))
-        file.notes.append(f"was {repo_paths.show(file.old_path)}")
-    elif line.startswith("rename to "):
-        file.path = unquoted(line.removeprefix("rename to "))
-    else:
-        file.notes += [note for start, note in _NOTES.items() if line.startswith(start)]
 
 
 def counts(added: int, removed: int) -> Text:

@@ -9,12 +9,12 @@ from functools import partial
 from typing import NamedTuple, TypeVar
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.cli.live import diff
-from synapse_git.cli.live.diff import File, Spot
+from synapse_git.cli.live.diff import Spot
 from synapse_git.cli.live.loader import Loader
 from synapse_git.merging.conflict import Change
-from synapse_git.views import review
+from synapse_git.views import patch_files, review
 from synapse_git.views.items import ListedItem
+from synapse_git.views.patch_files import File
 from synapse_git.views.replies.overview import Activity, Agent, Place
 from synapse_git.views.replies.review import ListedTurn
 from synapse_git.views.replies.rows import Need
@@ -177,7 +177,7 @@ class Selection:
         else:
             patch = review.patch(self._env, root, writer, part.name)
             notes = [patch.note, "Only the first part is shown. Press d for all of it." * patch.cut]
-        return diff.parse(patch.patch, patch.words), " ".join(filter(None, notes))
+        return patch_files.parse(patch.patch, patch.words), " ".join(filter(None, notes))
 
 
 def _urgency(row: Row) -> tuple[int, bool, bool]:

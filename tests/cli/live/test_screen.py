@@ -7,7 +7,7 @@ from synapse_git.cli.live import diff as live_diff
 from synapse_git.cli.live import keys
 from synapse_git.cli.live.screen import Page, Screen, View, in_stable_order
 from synapse_git.cli.live.selection import Pane, Part, Position, Selected
-from synapse_git.views import changed_words, worktree_rows
+from synapse_git.views import changed_words, patch_files, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.replies.overview import Agent, Place, Task, Work
@@ -21,7 +21,7 @@ def test_a_patch_has_the_files_and_counts_that_git_gives(box):
     box.write("src/a.py", "a = 1\n    b = 2\r\n")
     box.write("logo.png", "\0")
     patch = box.done("sh", "-c", "git mv src/b.py 'src/b 2.py' && git add -A && git diff --cached")
-    files = live_diff.parse(patch)
+    files = patch_files.parse(patch)
     assert [(file.path, file.old_path, file.added, file.removed) for file in files] == [
         ("logo.png", "", 0, 0),
         (ODD, "", 4, 0),
@@ -34,7 +34,7 @@ def test_a_patch_has_the_files_and_counts_that_git_gives(box):
 
 def test_a_line_of_a_patch_is_found_among_equal_ones_by_its_neighbours():
     turn = "diff --git a/f b/f\n@@ -1,2 +1,3 @@\n b() {\r\n+}\r\n-gone\n+replaced since\n"
-    (file,) = live_diff.parse(turn + turn)
+    (file,) = patch_files.parse(turn + turn)
     now = ["a() {", "}", "b() {", "}", "c() {", "}"]
     assert [live_diff.number_in(now, live_diff.Spot(file, at)) for at in range(4)] == [3, 4, 0, 0]
     assert file.added == 4
@@ -52,7 +52,7 @@ def worktree(number):
 def test_the_selected_row_and_every_end_of_a_line_can_be_seen_at_any_size(size):
     items = [Item(kind, "", 0, "", "", f"codex-{kind} needs you", detail="語" * 99).listed("") for kind in Kind]
     view = View([worktree(number) for number in range(30)], needs=items * 3)
-    files = live_diff.parse("diff --git a/f b/f\n@@ -0,0 +1,99 @@\n" + f"+{'語' * 90}\n" * 98 + f"+{'x' * 200}$\n")
+    files = patch_files.parse("diff --git a/f b/f\n@@ -0,0 +1,99 @@\n" + f"+{'語' * 90}\n" * 98 + f"+{'x' * 200}$\n")
     parts = [Part(str(number), f"Turn {number}") for number in range(30)]
     selected = Selected(view.rows()[17], parts, parts[20], files)
     assert size[0] < 80 or all(
@@ -75,7 +75,7 @@ def test_the_selected_row_and_every_end_of_a_line_can_be_seen_at_any_size(size):
 
 def test_at_80_by_24_the_diff_has_the_whole_width_and_twenty_rows():
     view = View([worktree(number) for number in range(30)])
-    files = live_diff.parse("diff --git a/f b/f\n@@ -0,0 +1,99 @@\n" + f"+{'x' * 74}\n" * 99)
+    files = patch_files.parse("diff --git a/f b/f\n@@ -0,0 +1,99 @@\n" + f"+{'x' * 74}\n" * 99)
     part = Part("1", "Turn 1")
     selected = Selected(view.rows()[0], [part], part, files)
     lines = Screen().draw(view, selected, Pane.DIFF, Page.REVIEW, Position(5, 5), (80, 24)).lines
@@ -93,13 +93,13 @@ def test_rows_keep_their_order_whatever_is_urgent():
 def test_changed_words_stay_marked_after_tabs_escapes_wrapping_and_a_second_turn():
     patch = "diff --git a/f b/f\n@@ -1 +1 @@\n-\t語\x1b total = old(price)\r\n+\t語\x1b total = newer(price)\r\n" * 2
     marked = []
-    for row in live_diff.draw(live_diff.parse(patch, changed_words.find(patch)), 31, {}):
+    for row in live_diff.draw(patch_files.parse(patch, changed_words.find(patch)), 31, {}):
         marked += [row.text.plain[span.start : span.end] for span in row.text.spans if "underline" in span.style]
     assert marked == ["ol", "d", "ne", "wer"] * 2
 
 
 def test_a_removed_line_is_placed_by_its_replacement_or_by_a_neighbour_of_no_other_deletion():
-    (file,) = live_diff.parse("diff --git a/f b/f\n@@ -1,7 +1,4 @@\n-old\n+new\n a\n-b\n c\n-d\n e\n")
+    (file,) = patch_files.parse("diff --git a/f b/f\n@@ -1,7 +1,4 @@\n-old\n+new\n a\n-b\n c\n-d\n e\n")
     now = ["mine", "new", "a", "c", "e"]
     assert [live_diff.change_in(now, live_diff.Spot(file, at)) for at in (0, 1, 3, 5)] == [2, 2, 3, 5]
 
