@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
+import urllib.request
 from pathlib import Path
 
 import nox
@@ -14,6 +15,7 @@ PROJECT = nox.project.load_toml("pyproject.toml")
 DEVELOPMENT = nox.project.dependency_groups(PROJECT, "dev")
 DOCUMENTS = ["tests/test_documents.py"]
 GUARD = ["hooks/git", "hub/guard/git", "machine/git", "hub/guard/rules/test_repository_formats.py"]
+PAGE_FILES = Path("hub/synapse_hub/api/page/static").resolve()
 GITS = ["trixie", "sid"]
 COVERAGE_SETTINGS = """
 [run]
@@ -128,8 +130,19 @@ def _try_installation(session: nox.Session, source: str, home: str) -> None:
     try:
         session.run(program, "demo", env=env, external=True)
         session.run(program, "doctor", env=env, external=True)
+        printed = session.run(program, "web", "--no-browser", "--read-only", env=env, external=True, silent=True)
+        _fetch_page(str(printed).split()[-1])
     finally:
         session.run(program, "hub", "stop", env=env, external=True)
+
+
+def _fetch_page(link: str) -> None:
+    """Raises: HTTPError, if the installation lacks one of the page's files."""
+    browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
+    browser.open(link).close()
+    for file in PAGE_FILES.iterdir():
+        if file.suffix != ".html":
+            browser.open(link.partition("?")[0] + file.name).close()
 
 
 @nox.session

@@ -17,7 +17,7 @@ from hypothesis import HealthCheck, settings
 from tests.faults.scale import LONG
 from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support import kinds, on_a_member, postgres
+from tests.support import browser, kinds, on_a_member, postgres
 from tests.support.box import Box
 from tests.support.preloaded_hub import forked_hubs, reap
 
@@ -142,6 +142,15 @@ def database_server() -> Iterator[postgres.Server]:
 def database(database_server: postgres.Server) -> str:
     """The address of an empty database."""
     return database_server.new()
+
+
+@pytest.fixture(scope="session")
+def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[browser.Browser]:
+    """One browser for all tests of this process."""
+    if not browser.PROGRAM:
+        pytest.skip("there is no Chromium on PATH to look at the page with")
+    with browser.started(tmp_path_factory.mktemp("browser")) as started:
+        yield started
 
 
 @pytest.fixture

@@ -39,9 +39,9 @@ from synapse_hub.api.app import add_host_routes, make_app
 from synapse_hub.api.connection_limits import configured
 from synapse_hub.api.host import Host
 from synapse_hub.api.listeners import Listening
+from synapse_hub.api.page.listener import WebPage
 from synapse_hub.api.sandbox_relay import SandboxRelay
 from synapse_hub.api.server import Server, SocketUnavailable, announce, bind, logged, remove, serve
-from synapse_hub.api.web_page import WebPage
 from synapse_hub.clock import LeaseClock, open_clock
 from synapse_hub.core.state import State
 from synapse_hub.guard.hooks import Hooks
@@ -218,9 +218,8 @@ def _run(state: str) -> bool:
             hooks.after_undo.follow_reversals,
         )
         splitting = Splitting(hooks.histories, hooks.checkout_at, hooks.after_split.follow)
-        host = Host(
-            hooks, hooks.conflicts, undoing, splitting, listening.open_for_peers, WebPage(services, server).link
-        )
+        page = WebPage(services, server, undoing)
+        host = Host(hooks, hooks.conflicts, undoing, splitting, listening.open_for_peers, page.link)
         add_host_routes(app, services, host)
 
         async def started() -> None:

@@ -6,13 +6,18 @@ All is as last recorded. Functions may raise `SynapseError`.
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
+from typing import NamedTuple
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns.undone import UndoneTurns
 from synapse_git.changes.work import summary as work_summary
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.work.patches import TO_READ
 from synapse_git.history.storage import location, turns
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.turns import Turn
@@ -27,20 +32,34 @@ BRANCH = "branch"
 NEW = "new"
 """The parts besides the turns, which go by their numbers."""
 
-_MAX_TURNS = 30
+_LISTED_TURNS = 30
 # Neither a browser nor a person gets through more.
 _MAX_PATCH_BYTES = 300_000
 
 
-def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[ListedTurn]:
+class Patches(NamedTuple):
+    """``by_root``: a patch for each checkout. ``note``: what else changed, and is not in them."""
+
+    by_root: Mapping[str, bytes]
+    note: str = ""
+
+    def as_diff(self) -> Diff:
+        raw = b"".join(self.by_root.values())
+        text = raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace")
+        return Diff(text, len(raw) > _MAX_PATCH_BYTES, self.note, changed_words.find(text))
+
+
+def turns_of(env: Mapping[str, str], root: str, writer: str, limit: int = _LISTED_TURNS) -> list[ListedTurn]:
     """A writer's latest turns, newest first."""
-    with _history(env, root) as store:
-        if store is None or not (recorded := turns.of(store, writer)[-_MAX_TURNS:]):
+    with opened_work(env, root) as work:
+        if work is None or not (recorded := turns.of(work.store, writer)[-limit:]):
             return []
         shows_prompts = guard_settings.read(checkout.find(root, env)).policy.show_task
-        unseen = {turn.number for turn in _unseen(env, store, root, writer)}
-        with turn_review.opened(store, os.path.realpath(root)) as review:
+        unseen = {turn.number for turn in _unseen(env, work.store, root, writer)}
+        with closing(turn_review.TurnReview(work.store, work.tree)) as review:
             summaries = review.summaries(recorded, turn_review.not_hidden(), writer)
+            undone = UndoneTurns(work.store, work.tree, recorded[0].start)
+            extents = {summary.turn: undone.extent(summary) for summary in summaries}
     return [
         ListedTurn(
             number=summary.turn.number,
@@ -50,6 +69,8 @@ def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[ListedTurn]
             added=summary.added,
             removed=summary.removed,
             unseen=summary.turn.number in unseen,
+            undone=extents[summary.turn],
+            unshown_files=sum(map(_count_unshown, summary.parts)),
         )
         for summary in reversed(summaries)
     ]
@@ -57,22 +78,29 @@ def turns_of(env: Mapping[str, str], root: str, writer: str) -> list[ListedTurn]
 
 def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Diff:
     """Of `UNCOMMITTED`, `BRANCH`, `NEW` or a turn's number. It has no content of ignored, hidden or binary files."""
-    root, note = os.path.realpath(root), ""
+    return patches(env, root, writer, part).as_diff()
+
+
+def patches(env: Mapping[str, str], root: str, writer: str, part: str, options: Sequence[str] = TO_READ) -> Patches:
+    """What `patch` is made of. ``options``: those of `git diff-tree`, for a writer's changes."""
+    root = os.path.realpath(root)
     with _history(env, root) as store:
         if store is None:
-            return Diff()
+            return Patches({})
         if part == UNCOMMITTED:
-            raw = work_summary.patch(store, root, writer)
-        elif part == BRANCH:
+            return Patches({root: work_summary.patch(store, root, writer, options)})
+        if part == BRANCH:
             here = checkout.find(root, env)
-            raw = branch_review.patch(store, here, branch_review.of_worktree(here, root))
-        elif part == NEW:
-            raw, note = _of_turns(store, root, writer, _unseen(env, store, root, writer))
-        elif part.isascii() and part.isdigit() and len(part) < 10:
-            raw, note = _of_turns(store, root, writer, [turn_review.find(store, writer, int(part))])
-        else:
-            raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH}, {NEW} nor the number of a turn")
-    return _as_diff(raw, note)
+            return Patches({root: branch_review.patch(store, here, branch_review.of_worktree(here, root))})
+        if part == NEW:
+            return _of_turns(store, root, writer, _unseen(env, store, root, writer), options)
+        if is_turn(part):
+            return _of_turns(store, root, writer, [turn_review.find(store, writer, int(part))], options)
+    raise UsageError(f"{texts.said(part)} is neither {UNCOMMITTED}, {BRANCH}, {NEW} nor the number of a turn")
+
+
+def is_turn(part: str) -> bool:
+    return part.isascii() and part.isdigit() and len(part) < 10
 
 
 def other_sides_patch(env: Mapping[str, str], root: str, change: Change) -> Diff:
@@ -80,12 +108,11 @@ def other_sides_patch(env: Mapping[str, str], root: str, change: Change) -> Diff
     with _history(env, root) as store:
         if store is None:
             return Diff()
-        return _as_diff(other_sides.patch(checkout.shared(checkout.at(root)), change))
+        return Patches({root: other_sides.patch(checkout.shared(checkout.at(root)), change)}).as_diff()
 
 
-def _as_diff(raw: bytes, note: str = "") -> Diff:
-    text = raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace")
-    return Diff(text, len(raw) > _MAX_PATCH_BYTES, note, changed_words.find(text))
+def _count_unshown(part: turn_review.TurnPart) -> int:
+    return len({*part.ignored, *part.not_kept, *part.uncertain}.difference(part.patch_counts))
 
 
 def _unseen(env: Mapping[str, str], store: Store, root: str, writer: str) -> list[Turn]:
@@ -93,26 +120,44 @@ def _unseen(env: Mapping[str, str], store: Store, root: str, writer: str) -> lis
     return [unseen.turn for unseen in found if unseen.turn.agent == writer and unseen.root == os.path.realpath(root)]
 
 
-def _of_turns(store: Store, root: str, writer: str, chosen: Sequence[Turn]) -> tuple[bytes, str]:
+def _of_turns(store: Store, root: str, writer: str, chosen: Sequence[Turn], options: Sequence[str]) -> Patches:
+    by_root = defaultdict[str, bytes](bytes)
     with turn_review.opened(store, root) as review:
-        summaries = review.summaries(chosen, turn_review.not_hidden(), writer)
+        summaries = review.summaries(chosen, turn_review.not_hidden(), writer, counted=False)
         parts = [part for summary in summaries for part in summary.parts]
-        raw = b"".join(map(review.patch, parts))
+        for part in parts:
+            by_root[part.root] += review.patch(part, options)
     left_out = {
         "Ignored files are not shown": [path for part in parts for path in part.ignored],
         "No copy was kept": [path for part in parts for path in part.not_kept],
-        "Changed by this agent or somebody else": [path for part in parts for path in part.uncertain],
+        "Not shown, since the changes may be yours or another agent's": [
+            path for part in parts for path in part.uncertain
+        ],
     }
     notes = [f"{why}: {texts.few([*map(repo_paths.show, paths)])}." for why, paths in left_out.items() if paths]
     if not all(summary.is_complete for summary in summaries):
         notes.append("The history may have dropped some of this turn's changes.")
-    return raw, " ".join(notes)
+    return Patches(by_root, " ".join(notes))
 
 
 @contextmanager
-def _history(env: Mapping[str, str], root: str) -> Iterator[Store | None]:
-    """None for a checkout without the guard or a history."""
-    git_dir = checkout.at(root)
+def opened_work(env: Mapping[str, str], root: str, worktree: str = "") -> Iterator[Work | None]:
+    """None for a checkout that was never recorded. ``worktree``: one with its history, if it may be a submodule."""
+    with _history(env, worktree or root) as store:
+        if store is None:
+            yield None
+            return
+        with work_summary.opened(store, os.path.realpath(root)) as work:
+            yield work
+
+
+def _history(env: Mapping[str, str], root: str) -> AbstractContextManager[Store | None]:
+    return history_of(env, checkout.at(root))
+
+
+@contextmanager
+def history_of(env: Mapping[str, str], git_dir: str) -> Iterator[Store | None]:
+    """None for a repository without the guard or a history."""
     folder = location.folder(env, checkout.shared(git_dir))
     if not layout.has_guard(git_dir) or not location.exists(folder):
         yield None

@@ -37,8 +37,10 @@ MEASURES = (
     "history",
     "turns",
     "view",
+    "page",
     "idle",
     "removed_worktrees",
+    "ended_sessions",
 )
 
 

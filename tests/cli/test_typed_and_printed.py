@@ -16,7 +16,7 @@ from tests.simulated_agent.programs import NODE
 from tests.support.box import PROGRAMS, Box
 
 HOSTILE = ["app/(auth)/$id.tsx", "-rf", "it's; touch ran", "`touch ran`", "new\nline", "a*b", "=ls", "~", "!x #y"]
-PAGE = Path(__file__).parents[2] / "hub/synapse_hub/api/page.html"
+PAGE = Path(__file__).parents[2] / "hub/synapse_hub/api/page/static/words.js"
 
 
 @pytest.fixture

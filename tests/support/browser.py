@@ -2,35 +2,47 @@
 
 from __future__ import annotations
 
+import base64
 import itertools
 import json
 import os
 import shutil
 import subprocess
 import time
+import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import pytest
 from websockets.sync.client import ClientConnection, connect
 
 PROGRAM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), "")
-NEEDED = pytest.mark.skipif(not PROGRAM, reason="there is no Chromium on PATH to look at the page with")
 _PATIENCE_S = 20.0
 _QUIET = (
     *("--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--hide-scrollbars"),
     *("--disable-background-networking", "--disable-component-update", "--disable-sync", "--remote-debugging-port=0"),
 )
+_KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27}
+_POINT_OF_BUTTON = """(label, within) => {
+    const buttons = [...document.querySelectorAll(`${within} button`)];
+    const button = buttons.find((found) => (found.ariaLabel || found.textContent).includes(label));
+    if (!button?.checkVisibility() || button.matches(".busy [data-action]")) return null;
+    const box = button.getBoundingClientRect();
+    const point = { x: box.x + box.width / 2, y: box.y + box.height / 2 };
+    if (button.contains(document.elementFromPoint(point.x, point.y))) return point;
+    button.scrollIntoView({ block: "center" });
+}"""
 
 
 class Tab:
-    """One page, by the browser's own protocol."""
+    """One page, by the browser's own protocol. ``errors``: the exceptions that its scripts did not catch."""
 
     def __init__(self, line: ClientConnection) -> None:
         self._line = line
         self._numbers = itertools.count(1)
+        self.errors: list[str] = []
+        self.ask("Runtime.enable")
         self.ask("Page.enable")
 
     def ask(self, method: str, **given: Any) -> dict[str, Any]:
@@ -38,7 +50,8 @@ class Tab:
         number = next(self._numbers)
         self._line.send(json.dumps({"id": number, "method": method, "params": given}))
         while (told := json.loads(self._line.recv(timeout=_PATIENCE_S))).get("id") != number:
-            pass  # an event
+            if told.get("method") == "Runtime.exceptionThrown":
+                self.errors.append(str(told["params"]))
         assert "error" not in told, told
         found: dict[str, Any] = told["result"]
         return found
@@ -56,43 +69,89 @@ class Tab:
         """Wait until the page says ``text``; the time then."""
         end = time.monotonic() + _PATIENCE_S
         while text not in self.text():
-            assert time.monotonic() < end, f"{text!r} is not in:\n{self.text()}"
-            time.sleep(0.01)
+            assert time.monotonic() < end, f"{text!r} is not in:\n{self.text()}\n{self.errors}"
+            time.sleep(0.02)
         return time.monotonic()
 
-    def press(self, key: str) -> None:
-        typed = {"text": "\r"} if key == "Enter" else {"text": key} if len(key) == 1 else {}
-        for kind in ("keyDown", "keyUp"):
-            code = {"windowsVirtualKeyCode": 13} if key == "Enter" else {}
-            self.ask("Input.dispatchKeyEvent", type=kind, key=key, **(typed if kind == "keyDown" else {}), **code)
+    def wait_until(self, script: str) -> Any:
+        """Wait until an expression is true; its value."""
+        end = time.monotonic() + _PATIENCE_S
+        while not (value := self.run(script)):
+            assert time.monotonic() < end, f"{script} is not true of:\n{self.text()}\n{self.errors}"
+            time.sleep(0.02)
+        return value
+
+    def texts(self, selector: str) -> list[str]:
+        return self.run(f"[...document.querySelectorAll({json.dumps(selector)})].map((found) => found.textContent)")
+
+    def press(self, *keys: str) -> None:
+        for key in keys:
+            text = "\r" if key == "Enter" else key
+            given = {"key": key, "windowsVirtualKeyCode": _KEY_CODES.get(key, 0)}
+            self.ask("Input.dispatchKeyEvent", type="keyDown", text=text if len(text) == 1 else "", **given)
+            self.ask("Input.dispatchKeyEvent", type="keyUp", **given)
+
+    def click(self, label: str, within: str = "body") -> dict[str, float]:
+        """Click with the mouse on the first button with ``label`` in its name, once there is one. Returns where."""
+        point = self.wait_until(f"({_POINT_OF_BUTTON})({json.dumps(label)}, {json.dumps(within)})")
+        self.click_at(point)
+        return point
+
+    def click_at(self, point: dict[str, float], count: int = 1) -> None:
+        """``count``: 2 for the second half of a double click."""
+        for kind in ("mousePressed", "mouseReleased"):
+            self.ask("Input.dispatchMouseEvent", type=kind, button="left", clickCount=count, **point)
+
+    def resize(self, width: int, height: int, scale: float = 1) -> None:
+        size = {"width": width, "height": height, "deviceScaleFactor": scale}
+        self.ask("Emulation.setDeviceMetricsOverride", mobile=False, **size)
+
+    def picture(self) -> bytes:
+        """A PNG of the window."""
+        return base64.b64decode(self.ask("Page.captureScreenshot")["data"])
+
+
+class Browser:
+    def __init__(self, port: int) -> None:
+        self._port = port
+
+    @contextmanager
+    def opened(self, url: str) -> Iterator[Tab]:
+        """A new tab. An uncaught exception in it is a failure."""
+        target = json.loads(self._ask("new"))
+        try:
+            with connect(target["webSocketDebuggerUrl"], max_size=None, proxy=None) as line:
+                tab = Tab(line)
+                tab.resize(1400, 850)
+                tab.ask("Page.navigate", url=url)
+                yield tab
+                assert not tab.errors
+        finally:
+            self._ask(f"close/{target['id']}")
+
+    def _ask(self, path: str) -> bytes:
+        request = urllib.request.Request(f"http://127.0.0.1:{self._port}/json/{path}", method="PUT")
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as answer:
+            return answer.read()
 
 
 @contextmanager
-def opened(url: str, folder: Path) -> Iterator[Tab]:
-    """The page at ``url`` in a browser of its own, whose files go into ``folder``."""
+def started(folder: Path) -> Iterator[Browser]:
+    """Its files go into ``folder``."""
     root = ["--no-sandbox"] if os.geteuid() == 0 else []
     command = [PROGRAM, *_QUIET, *root, f"--user-data-dir={folder}", "about:blank"]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as browser:
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
-            with connect(_address(folder), max_size=None, proxy=None) as line:
-                tab = Tab(line)
-                tab.ask("Page.navigate", url=url)
-                yield tab
+            yield Browser(_port(folder))
         finally:
-            browser.terminate()
+            process.terminate()
 
 
-def _address(folder: Path) -> str:
-    """Where the browser's only page is steered."""
-    import urllib.request
-
+def _port(folder: Path) -> int:
     end = time.monotonic() + _PATIENCE_S
     while True:
         try:
-            port = (folder / "DevToolsActivePort").read_text().split()[0]
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/json") as answer:
-                pages = [one for one in json.load(answer) if one["type"] == "page"]
-            return str(pages[0]["webSocketDebuggerUrl"])
+            return int((folder / "DevToolsActivePort").read_text().split()[0])
         except (OSError, IndexError):
             assert time.monotonic() < end, "the browser does not start"
             time.sleep(0.05)

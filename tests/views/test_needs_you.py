@@ -9,7 +9,7 @@ from synapse_git.client import hub_client
 from synapse_git.views import marks
 from tests.cli.status.test_views import link
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support import browser, shop
+from tests.support import shop
 from tests.support.shop import as_person
 from tests.support.waiting import until
 
@@ -198,14 +198,13 @@ def test_status_and_log_leave_out_automatic_claims_and_checks_unless_asked(box, 
     assert "synapse-git land own" in during and "landing:" not in during and "a command" not in during
 
 
-@browser.NEEDED
-def test_the_page_groups_by_repository_and_an_item_selects_what_is_new(box, agent, tmp_path):
+def test_the_page_groups_by_repository_and_an_item_selects_what_is_new(box, agent, chromium):
     agent.event("UserPromptSubmit", prompt="work")
     agent.event("Notification", notification_type="permission_prompt")
     blog = box.init("blog")
     box.done("synapse-git", "install", cwd=blog)
     turn(SimulatedAgent.started(box, blog), "feed.txt", "<b>Stuck</b>")
-    with browser.opened(link(box), tmp_path) as page:
+    with chromium.opened(link(box)) as page:
         page.wait_for("claude-2 finished turn 1 (feed.txt)")
         assert "“<b>Stuck</b>”" in page.text() and page.run("document.title").startswith("(2) ")
         assert page.run("[...document.querySelectorAll('.repository > h2')].map((h) => h.textContent)") == [

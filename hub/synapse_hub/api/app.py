@@ -33,12 +33,12 @@ from synapse_hub.api import (
     teams,
     transfers,
     undo,
-    web_page,
     worktrees,
 )
 from synapse_hub.api.claims import Handler
 from synapse_hub.api.host import Host
 from synapse_hub.api.messages import renamed
+from synapse_hub.api.page import listener as page_listener
 from synapse_hub.api.requests import asker, header, peer, read_command
 from synapse_hub.api.responses import PROBLEM_TYPE, UNMET
 from synapse_hub.core import commands
@@ -118,7 +118,7 @@ HOST_ROUTES: tuple[tuple[str, str, Callable[[Host, Services, Request], Awaitable
     ("POST", "/v2/redo", undo.redo),
     ("POST", "/v2/adopt", adopt.ask),
     ("POST", "/v2/split", split.ask),
-    ("POST", "/v2/web", web_page.web),
+    ("POST", "/v2/web", page_listener.web),
     ("POST", "/v2/team/init", teams.init),
     ("POST", "/v2/team/invite", teams.invite),
     ("POST", "/v2/team/join", teams.join),

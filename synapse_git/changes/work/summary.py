@@ -45,7 +45,7 @@ class Summary(NamedTuple):
 def by_writer(store: Store, root: str) -> dict[str, Summary]:
     """As last recorded. ``root``: with links resolved. Raises: CheckoutError."""
     found = defaultdict[str, list[ChangedFile]](list)
-    with _opened(store, root) as work:
+    with opened(store, root) as work:
         if work is None:
             return {}
         files = sorted(work.files(), key=lambda file: -file.state.copy.at)
@@ -86,14 +86,14 @@ def _count(lines: Sequence[Line], chosen: Chosen) -> tuple[int, int]:
     return added, sum(any(map(chosen, line.removed_by)) for line in lines if not line.added_by)
 
 
-def patch(store: Store, root: str, writer: str) -> bytes:
-    """For reading: without the content of binary files. Raises: CheckoutError."""
-    with _opened(store, root) as work:
-        return patches.patch(work, work.files(), by(writer), patches.TO_READ) if work else b""
+def patch(store: Store, root: str, writer: str, options: Sequence[str] = patches.TO_READ) -> bytes:
+    """``options``: those of `git diff-tree`. Raises: CheckoutError."""
+    with opened(store, root) as work:
+        return patches.patch(work, work.files(), by(writer), options) if work else b""
 
 
 @contextmanager
-def _opened(store: Store, root: str) -> Iterator[Work | None]:
+def opened(store: Store, root: str) -> Iterator[Work | None]:
     """None if the checkout was never recorded."""
     known = store.worktree_at(root)
     git_dir = checkout.at(root)

@@ -31,7 +31,7 @@ SECTIONS = {
         "turns": Listing("review.turns", "List agents' turns: each prompt and what it changed."),
         "seen": Listing("review.seen", "Mark finished turns and warnings as seen."),
         "log": Listing("log.command", "Show recent activity in this repository."),
-        "web": Listing("status.web", "Show the agents' turns and diffs in your browser."),
+        "web": Listing("status.web", "Review and undo the agents' turns in your browser."),
     },
     "Keep or undo": {
         "comment": Listing("review.comment", "Send a comment on a line to the agent that wrote it."),

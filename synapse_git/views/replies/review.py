@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import Literal
 
 from msgspec import Struct, field
 
+from synapse_git.base.repo_paths import WirePath
+
 
 class ListedTurn(Struct, frozen=True, kw_only=True):
+    """``undone``: '', ``partly undone`` or ``undone``. ``unshown_files``: those that its patch leaves out."""
+
     number: int
     at: int
     prompt: str
@@ -15,6 +20,8 @@ class ListedTurn(Struct, frozen=True, kw_only=True):
     added: int
     removed: int
     unseen: bool
+    undone: str = ""
+    unshown_files: int = 0
 
 
 class Turns(Struct, frozen=True):
@@ -22,11 +29,59 @@ class Turns(Struct, frozen=True):
     problem: str = ""
 
 
+class ShownLine(Struct, frozen=True, array_like=True):
+    """As `patch_files.Line`. ``row``: its index in the patch."""
+
+    sign: str
+    number: int
+    text: str
+    row: int
+
+
+class ShownHunk(Struct, frozen=True):
+    """The lines ``start`` to ``end`` of a `ShownFile`, without ``end``. ``state``: what has become of them.
+
+    ``first``, ``last``: the numbers of the lines that it touches in the file as it is now.
+    """
+
+    start: int
+    end: int
+    state: Literal["present", "edited", "gone"]
+    first: int
+    last: int
+
+
+class ShownFile(Struct, kw_only=True):
+    """``root``: of its checkout. ``name``: its path, for display. ``paths``: its path, and the old one if renamed.
+
+    ``version``: changes with its patch, and with the file on disk. ``is_divisible``: its hunks can be undone singly.
+    """
+
+    root: WirePath
+    name: str
+    paths: list[WirePath]
+    notes: list[str] = []
+    added: int = 0
+    removed: int = 0
+    lines: list[ShownLine] = []
+    hunks: list[ShownHunk] = []
+    is_divisible: bool = True
+    version: str = ""
+
+
+class ListedUndo(Struct, frozen=True):
+    """An undo that can be redone."""
+
+    id: str
+    paths: Sequence[WirePath]
+
+
 class Diff(Struct, frozen=True):
     """``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it.
 
     ``words``: the changed words, as `changed_words.find` gives them.
-    ``colours``: for the page, what `syntax_colours.find` gives.
+    The rest is for the page. ``colours``: what `syntax_colours.find` gives. ``version``: covers all files, and is ''
+    for changes that the page cannot undo. ``undos``: of these changes, newest first.
     """
 
     patch: str = ""
@@ -35,3 +90,6 @@ class Diff(Struct, frozen=True):
     words: Mapping[int, Sequence[tuple[int, int]]] = field(default_factory=dict)
     problem: str = ""
     colours: Mapping[int, Sequence[tuple[int, int, str]]] = field(default_factory=dict)
+    files: Sequence[ShownFile] = ()
+    version: str = ""
+    undos: Sequence[ListedUndo] = ()

@@ -2,7 +2,6 @@
 
 from tests.cli.status.test_views import link
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support import browser
 
 MARKUP = """<img src=x onerror="document.title='ran'"> 😀 &amp; </span><script>let n = 1</script>"""
 
@@ -17,19 +16,18 @@ def finished_work(box, name, text):
     return root
 
 
-@browser.NEEDED
-def test_the_page_opens_where_it_was_asked_for_with_coloured_text(box, tmp_path):
+def test_the_page_opens_where_it_was_asked_for_with_coloured_text(box, chromium):
     first = finished_work(box, "api", "in the api")
     (box.home / "link").symlink_to(finished_work(box, "web & #ü+", MARKUP))
     box.cwd = box.home / "link/src"
-    with browser.opened(link(box), tmp_path / "browser") as page:
+    with chromium.opened(link(box)) as page:
         page.wait_for(MARKUP)
         assert page.run("document.querySelector('.repository h2').textContent") == "web & #ü+"
         assert page.run("document.querySelector('.code-keyword').textContent") == "let"
         assert page.run("document.querySelectorAll('#diff :is(img, script)').length") == 0
 
         page.ask("Emulation.setDeviceMetricsOverride", width=500, height=800, deviceScaleFactor=1, mobile=False)
-        assert page.run("find('needs').offsetTop < find('review').offsetTop")
+        assert page.run("window.needs.offsetTop < window.review.offsetTop")
 
         for root, text in ((first, "in the api"), (box.init("quiet"), "Nothing to show for")):
             box.cwd = root

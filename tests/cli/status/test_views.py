@@ -17,12 +17,12 @@ from urllib.parse import urlsplit
 import pytest
 import uvicorn
 
-from synapse_hub.api import web_page
+from synapse_hub.api.page import listener
 from synapse_hub.service.services import Services
 from synapse_hub.writer import Hub
 from tests.faults.scale import long_only
 from tests.hub.services import running
-from tests.support import browser, busy_day
+from tests.support import busy_day
 from tests.support.box import PROGRAMS, Box
 from tests.support.waiting import until
 
@@ -37,7 +37,7 @@ def day(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
 
 
 def link(box: Box) -> str:
-    return str(box.done("synapse-git", "web", "--no-browser").strip())
+    return str(box.done("synapse-git", "web", "--no-browser", "--read-only").strip())
 
 
 def fetch(url: str, **headers: str) -> tuple[int, str, str]:
@@ -88,11 +88,11 @@ def test_another_user_of_the_machine_gets_nothing_by_the_link(day: Box) -> None:
 
 def test_nothing_listens_but_for_whoever_looks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The listener is gone a while after the last page was closed, and comes back with the next link."""
-    monkeypatch.setattr(web_page, "_UNUSED_S", 0.2)
+    monkeypatch.setattr(listener, "_UNUSED_S", 0.2)
 
     async def look(hub: Hub) -> None:
         server = uvicorn.Server(uvicorn.Config(lambda: None))
-        page = web_page.WebPage(Services(hub), server)
+        page = listener.WebPage(Services(hub), server, undoing=None)
         server.servers = []
         for _ in range(2):
             url = await page.link()
@@ -109,10 +109,9 @@ def test_nothing_listens_but_for_whoever_looks(tmp_path: Path, monkeypatch: pyte
 # ---- the page ----
 
 
-@browser.NEEDED
-def test_the_page_shows_who_works_on_what_and_changes_with_it(day: Box, tmp_path: Path) -> None:
+def test_the_page_shows_who_works_on_what_and_changes_with_it(day: Box, chromium) -> None:
     """Also with the keyboard."""
-    with browser.opened(link(day), tmp_path) as page:
+    with chromium.opened(link(day)) as page:
         page.wait_for("working")
         text = page.text()
         assert all(name in text for name in TEAM) and "waiting for claude-2: src/shop/refund.py" in text, text

@@ -10,7 +10,6 @@ from synapse_git.views import team_work
 from tests.cli.status.test_views import link
 from tests.hub.team.hosts import pair
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support import browser
 from tests.support.box import Box
 from tests.support.live_terminal import live_view
 from tests.support.waiting import until
@@ -55,9 +54,8 @@ def test_the_live_view_has_a_table_of_machines_and_a_page_of_their_files(owner):
         assert "\\x1b[2J, src/a.py" in type_until("t", "menu: no agent")
 
 
-@browser.NEEDED
-def test_the_page_has_the_machines_and_marks_changed_words(owner, tmp_path):
-    with browser.opened(link(owner), tmp_path) as page:
+def test_the_page_has_the_machines_and_marks_changed_words(owner, chromium):
+    with chromium.opened(link(owner)) as page:
         for text in (CONFLICT, "conflicts with your main", "<img src=x>", "a = 3"):
             page.wait_for(text)
         assert page.run("[...document.querySelectorAll('mark')].map((mark) => mark.textContent)") == ["1", "3"]

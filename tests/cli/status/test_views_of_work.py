@@ -10,7 +10,6 @@ from synapse_git.agents import pending_calls
 from synapse_git.client import hub_client
 from tests.cli.status.test_views import fetch, link
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support import browser
 from tests.support.box import PROGRAMS, Box
 from tests.support.live_terminal import live_view
 from tests.support.shop import as_person
@@ -89,9 +88,8 @@ def test_only_the_page_gets_a_diff_and_never_of_ignored_or_hidden_files(shop):
     assert json.loads(fetch(target.replace("wt:", "wt:0"), Cookie=cookie)[2])["patch"] == ""
 
 
-@browser.NEEDED
-def test_the_page_shows_tasks_diffs_and_losses_as_text(shop, tmp_path):
-    with browser.opened(link(shop), tmp_path) as page:
+def test_the_page_shows_tasks_diffs_and_losses_as_text(shop, chromium):
+    with chromium.opened(link(shop)) as page:
         page.wait_for("2 agents: 1 working, 1 idle")
         page.wait_for(f"Repair the login {MARKUP}")
         page.wait_for("claude-1 took away your work in notes.txt")

@@ -176,6 +176,12 @@ class Overview:
             await self.snapshot()
         return self._details.locations.get(worktree)
 
+    async def worktrees_of(self, repository: str) -> dict[str, str]:
+        """The ids of a repository's worktrees, by root. ``repository``: its shared git dir."""
+        await self.snapshot()
+        locations = self._details.locations.items()
+        return {location.root: worktree for worktree, location in locations if location.repository == repository}
+
     async def _read_details(self, *, at_once: bool) -> None:
         """Read in one thread at a time, so that a disk which hangs leaves the details stale and the rest live."""
         if self._reading is None:

@@ -1,0 +1,112 @@
+"""The page's POST requests. The listener has checked the link, and these keep it to its repository."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import TypeVar
+
+import msgspec
+from starlette.requests import Request
+from starlette.responses import JSONResponse, PlainTextResponse, Response
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import InvalidScope, SynapseError
+from synapse_git.base.repo_paths import WirePath
+from synapse_git.views import marks
+from synapse_git.views.replies.actions import ActionReply
+from synapse_git.views.shown_changes import Shown
+from synapse_hub.api import requests
+from synapse_hub.core.commands import Body
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.service import json_bodies
+from synapse_hub.service.page import redo, undo
+from synapse_hub.service.page.targets import Click
+from synapse_hub.service.services import Services
+from synapse_hub.service.undoing import Undoing
+from synapse_hub.threads import in_own_thread
+
+B = TypeVar("B", bound=Body)
+
+_STATUSES = {"NOT_AUTHORISED": 403, "TOO_LARGE": 413}
+
+
+class PageUndoBody(Body, frozen=True, kw_only=True):
+    """See `Click`."""
+
+    worktree: str
+    writer: str
+    part: str
+    version: str
+    path: WirePath | None = None
+    hunk: int | None = None
+    yes: str = ""
+
+
+class PageRedoBody(Body, frozen=True, kw_only=True):
+    id: str
+
+
+class SeenBody(Body, frozen=True, kw_only=True):
+    """``marks``: those of the items as they were shown."""
+
+    marks: Mapping[str, float]
+
+
+async def answer(services: Services, undoing: Undoing, repository: str, name: str, request: Request) -> Response:
+    """``repository``: the shared git dir in which the link may act."""
+    try:
+        if name == "undo":
+            click = await _click(services, repository, await _read(request, PageUndoBody))
+            reply = await in_own_thread(undo.run, undoing, click)
+        elif name == "redo":
+            body = await _read(request, PageRedoBody)
+            reply = await in_own_thread(redo.run, undoing, repository, body.id)
+        elif name == "seen":
+            reply = await _mark_seen(services, repository, await _read(request, SeenBody))
+        else:
+            return PlainTextResponse("The page can only undo, redo, and mark as seen.\n", 404)
+    except Rejected as error:
+        return _bad_request(error, _STATUSES.get(error.refusal.reason, 400))
+    except InvalidScope as error:
+        return _bad_request(error, 400)
+    except SynapseError as error:
+        reply = ActionReply("refused", "That did not work", [texts.said(error, most=None)])
+    return JSONResponse(msgspec.to_builtins(reply), 200 if reply.result == "done" else 409)
+
+
+def _bad_request(error: Exception, status: int) -> Response:
+    return PlainTextResponse(f"Nothing was changed: {texts.said(error, most=500)}\n", status)
+
+
+async def _read(request: Request, kind: type[B]) -> B:
+    return json_bodies.parse(await requests.read_capped(request), kind)
+
+
+async def _click(services: Services, repository: str, body: PageUndoBody) -> Click:
+    location = await services.overview.location(body.worktree)
+    if location is None or location.repository != repository:
+        raise Rejected("NOT_AUTHORISED", "that worktree is not in this link's repository. Type there: synapse-git web")
+    shown = Shown(os.path.realpath(location.root), body.writer, body.part)
+    if not shown.can_be_undone:
+        raise Rejected("INVALID_REQUEST", "only a turn or the uncommitted changes can be undone")
+    path = None
+    if body.path is not None:
+        path = repo_paths.normalise(repo_paths.from_wire(body.path))
+    elif body.hunk is not None:
+        raise Rejected("INVALID_REQUEST", "a hunk needs the path of its file")
+    return Click(shown, body.version, path, body.hunk, body.yes)
+
+
+async def _mark_seen(services: Services, repository: str, body: SeenBody) -> ActionReply:
+    """What has happened since the items were shown stays on the list."""
+    seen = {}
+    for item in await services.overview.attention.items(at_once=True):
+        for key in item.marks.keys() & body.marks.keys():
+            if item.repository != repository:
+                raise Rejected("NOT_AUTHORISED", "that is not in this link's repository. Type there: synapse-git seen")
+            seen[key] = min(item.marks[key], body.marks[key])
+    if not seen:
+        return ActionReply("stale", "That is no longer on your list")
+    await in_own_thread(marks.SEEN.add, os.environ, seen)
+    return ActionReply("done", "Marked as seen")

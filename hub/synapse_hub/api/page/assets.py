@@ -1,0 +1,29 @@
+"""Serve the page's markup, styles and script modules."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from pathlib import Path
+
+from starlette.responses import HTMLResponse, PlainTextResponse, Response
+
+_FOLDER = Path(__file__).with_name("static")
+_MEDIA_TYPES = {".css": "text/css", ".js": "text/javascript"}
+# Only the tags with the nonce count, and the modules that their script imports. No string can become markup.
+_POLICY = (
+    "default-src 'none'; connect-src 'self'; img-src data:; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+)
+
+
+def answer(name: str) -> Response:
+    """``name``: of a file, or '' for the page itself."""
+    if not name:
+        nonce = secrets.token_urlsafe(18)
+        markup = (_FOLDER / "index.html").read_text("utf-8").replace("{nonce}", nonce)
+        return HTMLResponse(markup, headers={"Content-Security-Policy": _POLICY.format(nonce=nonce)})
+    file = _FOLDER / name
+    if name not in os.listdir(_FOLDER) or file.suffix not in _MEDIA_TYPES:
+        return PlainTextResponse("The page has no such file.\n", 404)
+    return Response(file.read_bytes(), media_type=_MEDIA_TYPES[file.suffix])

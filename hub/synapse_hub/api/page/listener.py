@@ -1,0 +1,183 @@
+"""The listener for the page that `synapse-git web` opens. It is there only while somebody looks, and decides who may.
+
+A link opens the page once, and leaves a cookie in the browser. Browsers send cookies to every port of a machine, where
+another user may listen; they send this one only with the link's own path, which nobody else knows.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import secrets
+import time
+from collections.abc import AsyncIterator
+from contextlib import suppress
+from typing import NamedTuple
+
+import uvicorn
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import Receive, Scope, Send
+
+from synapse_git.views import page_grants
+from synapse_git.views.page_grants import Grant
+from synapse_hub.api import responses
+from synapse_hub.api.host import Host
+from synapse_hub.api.listeners import bind, open_listener
+from synapse_hub.api.page import assets
+from synapse_hub.hub_config import Place
+from synapse_hub.service.services import Services
+from synapse_hub.service.undoing import Undoing
+
+_COOKIE = "synapse-git"
+# Without a page that is open, the listener stays for a reload, or for another use of the link's browser.
+_UNUSED_S = 300.0
+_HOSTS = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d+)?")
+_PRIVATE = {
+    "Cache-Control": "no-store",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Referrer-Policy": "no-referrer",
+    "X-Content-Type-Options": "nosniff",
+}
+_OLD = "This link has been used or has expired. To get a new one: synapse-git web\n"
+
+
+class _Link(NamedTuple):
+    """One that was not used yet. ``until``: by the monotonic clock."""
+
+    token: str
+    until: float
+
+
+class _Visit(NamedTuple):
+    """A link that was opened. ``grant``: None if it is read-only."""
+
+    cookie: str
+    grant: Grant | None
+
+
+class WebPage:
+    """One for a hub that serves. ASGI."""
+
+    def __init__(self, services: Services, server: uvicorn.Server, undoing: Undoing) -> None:
+        self._services = services
+        self._server = server
+        self._undoing = undoing
+        self._listener: asyncio.Server | None = None
+        self._closing: asyncio.Task[None] | None = None
+        self._port = 0
+        # Both by the first part of their path.
+        self._links: dict[str, _Link] = {}
+        self._visits: dict[str, _Visit] = {}
+        self._open_pages = 0
+        self._used_at = 0.0
+
+    async def link(self) -> str:
+        """Where to see the page, once. Raises: OSError, where nobody can listen."""
+        self._used_at = time.monotonic()
+        if self._listener is None:
+            listener, self._port = bind(Place("127.0.0.1", 0))
+            self._listener = await open_listener(self._server, listener, self)
+            self._closing = asyncio.create_task(self._close_unused())
+        folder, token = secrets.token_urlsafe(12), secrets.token_urlsafe(24)
+        self._links[folder] = _Link(token, time.monotonic() + page_grants.LINK_S)
+        return f"http://127.0.0.1:{self._port}/{folder}/?link={token}"
+
+    async def _close_unused(self) -> None:
+        while self._open_pages or time.monotonic() < self._used_at + _UNUSED_S:
+            await asyncio.sleep(_UNUSED_S / 10)
+        if self._listener:
+            self._listener.close()
+            self._server.servers.remove(self._listener)
+        self._listener = None
+        self._links.clear()
+        self._visits.clear()
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] == "websocket":
+            await send({"type": "websocket.close", "code": 1008})
+            return
+        with suppress(ClientDisconnect):
+            answer = await self._answer(Request(scope, receive))
+            answer.headers.update(_PRIVATE)
+            await answer(scope, receive, send)
+
+    async def _answer(self, request: Request) -> Response:
+        from synapse_hub.api.page import actions, queries  # the hub starts sooner without them
+
+        if not _is_from_page(request):
+            return PlainTextResponse("This is for the page itself.\n", 403)
+        if await asyncio.to_thread(_of_another_user, request.client.port if request.client else 0, self._port):
+            return PlainTextResponse("This page is another user's.\n", 403)
+        folder, _, name = request.url.path.removeprefix("/").partition("/")
+        if folder in self._links and request.method == "GET" and not name:
+            return await self._open(folder, request.query_params.get("link", ""))
+        visit = self._visits.get(folder)
+        if visit is None or not _is_same(request.cookies.get(_COOKIE, ""), visit.cookie):
+            return PlainTextResponse(_OLD, 403)
+        if request.method == "GET":
+            if name == "live":
+                return responses.stream(self._live())
+            if name in queries.NAMES:
+                return await queries.answer(self._services, visit.grant, name, request.query_params)
+            return assets.answer(name)
+        if visit.grant is None:
+            return PlainTextResponse("This link is read-only. For one that can undo: synapse-git web\n", 403)
+        if not _is_same(request.headers.get("synapse-secret", ""), visit.grant.secret):
+            return PlainTextResponse("The link's secret is missing or wrong. For a new link: synapse-git web\n", 403)
+        return await actions.answer(self._services, self._undoing, visit.grant.repository, name, request)
+
+    async def _open(self, folder: str, token: str) -> Response:
+        """Use up a link. Its rights are fixed from now on."""
+        link = self._links[folder]
+        if not _is_same(token, link.token) or link.until < time.monotonic():
+            return PlainTextResponse(_OLD, 403)
+        del self._links[folder]
+        grant = await asyncio.to_thread(page_grants.take, os.environ, token)
+        visit = self._visits[folder] = _Visit(secrets.token_urlsafe(32), grant)
+        answer = assets.answer("")
+        answer.set_cookie(_COOKIE, visit.cookie, path=f"/{folder}/", httponly=True, samesite="strict")
+        return answer
+
+    async def _live(self) -> AsyncIterator[bytes]:
+        self._open_pages += 1
+        try:
+            async for event in self._services.overview.stream():
+                yield event
+        finally:
+            self._open_pages -= 1
+            self._used_at = time.monotonic()
+
+
+def _is_from_page(request: Request) -> bool:
+    """Browsers name the origin of every POST, and leave it out of a page's own GET."""
+    host, origin = request.headers.get("host", ""), request.headers.get("origin")
+    if not _HOSTS.fullmatch(host):
+        return False
+    if origin is None:
+        return request.method == "GET"
+    return origin == f"http://{host}" and request.method in ("GET", "POST")
+
+
+def _is_same(given: str, secret: str) -> bool:
+    return secrets.compare_digest(given.encode(), secret.encode())
+
+
+def _of_another_user(port: int, ours: int) -> bool:
+    """Does the connection from ``port`` come from another user of this machine, as far as the kernel tells?
+
+    The link stands in the arguments of the program that opens the browser, where others can read it.
+    """
+    for table in ("/proc/net/tcp", "/proc/net/tcp6"):
+        with suppress(OSError), open(table, encoding="ascii") as lines:
+            for line in list(lines)[1:]:
+                _, local, remote, _, _, _, _, uid, *_ = line.split()
+                if (int(local.rpartition(":")[2], 16), int(remote.rpartition(":")[2], 16)) == (port, ours):
+                    return int(uid) not in (0, os.geteuid())
+    return False
+
+
+async def web(host: Host, services: Services, _: Request) -> Response:
+    """``POST /v2/web``: `{url}`, which opens the page once."""
+    return responses.document({"url": await host.link_to_page()}, services.hub.state.seq, services.hub.now())

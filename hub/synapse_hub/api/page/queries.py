@@ -1,0 +1,85 @@
+"""What the page reads besides the overview: its own rights, a writer's turns, and a diff."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+
+import msgspec
+from msgspec.structs import replace
+from starlette.responses import JSONResponse, Response
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import SynapseError
+from synapse_git.history.storage import turns
+from synapse_git.repo import checkout, refs
+from synapse_git.views import conflict_items, other_sides, review, shown_changes, syntax_colours
+from synapse_git.views.page_grants import Grant
+from synapse_git.views.replies.overview import Agent, Place
+from synapse_git.views.replies.review import Diff, Turns
+from synapse_git.views.shown_changes import Shown
+from synapse_hub.api import requests
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.service.services import Services
+from synapse_hub.threads import in_own_thread
+
+NAMES = ("rights", "turns", "diff")
+
+
+async def answer(services: Services, grant: Grant | None, name: str, asked: Mapping[str, str]) -> Response:
+    """``name``: one of `NAMES`."""
+    if name == "rights":
+        return JSONResponse(msgspec.to_builtins(await _rights(services, grant)))
+    document: Diff | Turns = Diff() if name == "diff" else Turns()
+    location, writer = await services.overview.location(asked.get("worktree", "")), asked.get("writer", "")
+    try:
+        if location and name == "diff":
+            document = await _diff(services, Shown(location.root, writer, asked.get("part", review.UNCOMMITTED)))
+        elif location:
+            limit = requests.number(asked.get("limit", "30"), "limit", least=1)
+            document = Turns(await in_own_thread(review.turns_of, os.environ, location.root, writer, limit))
+    except (SynapseError, Rejected) as error:
+        document = replace(document, problem=texts.said(error, most=None))
+    return JSONResponse(msgspec.to_builtins(document))
+
+
+async def _diff(services: Services, shown: Shown) -> Diff:
+    diff = Diff()
+    if shown.part.startswith(other_sides.PREFIX):
+        conflicts = conflict_items.by_worktree(services.checkouts.predicted).get(shown.root, ())
+        for side in other_sides.listed(conflicts):
+            if side.part == shown.part:
+                diff = await in_own_thread(review.other_sides_patch, os.environ, shown.root, side.change)
+                diff = shown_changes.with_files(diff, shown.root)
+    else:
+        diff = await in_own_thread(shown_changes.read, os.environ, shown)
+    return replace(diff, colours=await in_own_thread(syntax_colours.find, diff.patch))
+
+
+async def _rights(services: Services, grant: Grant | None) -> dict[str, object]:
+    if grant is None:
+        return {"repository": "", "latest": None}
+    worktrees = await services.overview.worktrees_of(grant.repository)
+    latest = await in_own_thread(_place_of_latest_turn, grant.repository, worktrees)
+    return {"repository": grant.repository, "latest": latest}
+
+
+def _place_of_latest_turn(repository: str, worktrees: Mapping[str, str]) -> Place | None:
+    """With its agent, which the overview leaves out once it has ended and has no uncommitted work."""
+    try:
+        with review.history_of(os.environ, repository) as store:
+            latest = turns.latest(store, 1)[0] if store else []
+        if not latest or (root := os.fsdecode(latest[0].root)) not in worktrees:
+            return None
+        branch = refs.branch(checkout.at(root))
+    except SynapseError:  # the overview says what is wrong with the history
+        return None
+    return Place(
+        worktree=worktrees[root],
+        root=repo_paths.to_wire(root),
+        name=repo_paths.show(os.path.basename(root)),
+        place=repo_paths.show(root),
+        branch=repo_paths.show(branch) if branch else "",
+        repository=repository,
+        agents=[Agent(name=latest[0].agent)],
+    )

@@ -1,0 +1,43 @@
+// Undo, Redo and Seen: send the action, put the hub's question, and say what happened.
+
+import { ask } from "./dialog.js";
+import { button, find, make } from "./dom.js";
+import { loadedDiff, loadedTurns, post } from "./hub.js";
+
+export const undo = (target) => act("undo", target);
+export const redo = (id) => act("redo", { id });
+export const markSeen = (items) => act("seen", { marks: Object.assign({}, ...items.map((item) => item.marks)) });
+
+/** The second half of a double click is ignored: by then another button may be under the pointer. */
+export function actionButton(label, attributes, action) {
+	return button({ class: "button", "data-action": true, ...attributes }, (event) => event.detail > 1 || action(), label);
+}
+
+export function closeResult() {
+	find("result").replaceChildren();
+}
+
+/** One action at a time, until its result is on the screen. */
+async function act(action, body) {
+	const state = document.body.classList;
+	if (state.contains("busy") || state.contains("offline")) return;
+	state.add("busy");
+	try {
+		let reply = await post(action, body);
+		while (reply.result === "question" && await ask(reply)) reply = await post(action, { ...body, yes: reply.yes });
+		if (reply.result === "refused") await ask(reply);
+		await loadedDiff.reload();
+		loadedTurns.reload();
+		if (reply.result === "done" || reply.result === "stale") showResult(reply);
+	} finally {
+		state.remove("busy");
+	}
+}
+
+function showResult(reply) {
+	const lines = reply.details.map((detail) => make("p", {}, detail));
+	find("result").replaceChildren(make("div", { class: reply.result },
+		make("div", {}, make("b", {}, reply.text), lines),
+		reply.redo && actionButton("Redo", { "data-action": "redo" }, () => redo(reply.redo)),
+		button({ class: "close", "aria-label": "Close" }, closeResult, "×")));
+}

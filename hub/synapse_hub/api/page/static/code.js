@@ -1,0 +1,43 @@
+// Lines of code, with their syntax colours and changed words.
+
+import { make } from "./dom.js";
+import { visible } from "./words.js";
+
+const KINDS = { "+": "added", "-": "removed", " ": "same", "@": "gap" };
+
+/** The `letters` from `start` to `end`, in their syntax colours. */
+function coloured(letters, start, end, colours) {
+	const text = (from, to) => visible(letters.slice(from, to).join(""));
+	const pieces = [];
+	let done = start;
+	for (const [first, last, kind] of colours) {
+		const from = Math.max(first, done), to = Math.min(last, end);
+		if (from >= to) continue;
+		pieces.push(text(done, from), make("span", { class: `code-${kind}` }, text(from, to)));
+		done = to;
+	}
+	return [...pieces, text(done, end)];
+}
+
+/** A line with its changed words marked. The hub counts code points, not UTF-16 units. */
+function marked(text, words = [], colours = []) {
+	const letters = [...text.replace(/\r$/, "")], piece = (start, end) => coloured(letters, start, end, colours);
+	const pieces = [];
+	let done = 0;
+	for (const [start, end] of words) {
+		pieces.push(...piece(done, start), make("mark", {}, piece(start, end)));
+		done = end;
+	}
+	return [...pieces, ...piece(done, letters.length)];
+}
+
+/** The lines of one of the files of `diff`, as `drawLine` takes them. */
+export function linesOf(file, diff) {
+	return file.lines.map(([sign, number, text, row]) => ({ sign, number, text, words: diff.words[row], colours: diff.colours[row] }));
+}
+
+export function drawLine({ sign, number, text, words, colours }) {
+	return make("div", { class: `line ${KINDS[sign]}`, "data-line": number || "" },
+		make("i", {}, sign === "@" ? "⋯" : sign),
+		make("span", { class: "text" }, marked(text, words, colours)));
+}

@@ -1,0 +1,40 @@
+// The dialog for a question of the hub, or a refusal.
+
+import { drawLine, linesOf } from "./code.js";
+import { drawCommand } from "./commands.js";
+import { button, counts, find, make } from "./dom.js";
+import { count, visible } from "./words.js";
+
+function drawStakes(stakes) {
+	const rows = stakes.map(([place, text]) => make("div", {}, make("span", {}, place), make("code", {}, visible(text.trim()))));
+	return make("div", { class: "stakes" }, rows);
+}
+
+function drawPreview(diff) {
+	const files = diff.files.map((file) => make("div", { class: "file" },
+		make("h3", {}, make("code", {}, file.name), make("span", { class: "none" }, file.notes.join(", ")), counts(file)),
+		make("div", { class: "lines" }, linesOf(file, diff).map(drawLine))));
+	const heading = diff.cut ? "The first part of what this would change" : `What this would change in ${count(files.length, "file")}`;
+	return make("details", {}, make("summary", {}, heading), files);
+}
+
+/** Resolves to whether the person said yes. The default is no. */
+export function ask({ text, details, question, stakes = [], commands = [], preview }) {
+	const dialog = find("dialog");
+	// A double click that opened the dialog must not answer it.
+	const answer = (value) => (event) => event.detail > 1 || dialog.close(value);
+	dialog.replaceChildren(
+		question ? make("p", { class: "subject" }, text) : "",
+		make("h2", { id: "dialog-title" }, question || text),
+		make("div", { class: "content" },
+			details.map((detail) => make("p", {}, detail)),
+			stakes.length > 0 && drawStakes(stakes),
+			preview?.files.length > 0 && drawPreview(preview),
+			commands.length > 0 && make("div", { class: "commands" }, commands.map(drawCommand))),
+		make("div", { class: "answers" },
+			button({ class: "button", autofocus: true }, answer("no"), question ? "Cancel" : "Close"),
+			question && button({ class: "button primary" }, answer("yes"), "Yes, undo")));
+	dialog.returnValue = "no";
+	dialog.showModal();
+	return new Promise((resolve) => dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes"), { once: true }));
+}

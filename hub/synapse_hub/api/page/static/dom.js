@@ -1,0 +1,51 @@
+// Build and update elements. Text never becomes markup.
+
+export const find = (id) => document.getElementById(id);
+
+/** An element. Attributes that begin with -- are properties of its style; all text goes in as text. */
+export function make(tag, attributes, ...children) {
+	const made = document.createElement(tag);
+	for (const [name, value] of Object.entries(attributes || {})) {
+		if (value === undefined || value === false) continue;
+		if (name.startsWith("--")) made.style.setProperty(name, value);
+		else made.setAttribute(name, value === true ? "" : value);
+	}
+	made.append(...children.flat().filter((one) => one !== "" && one !== null && one !== false && one !== undefined));
+	return made;
+}
+
+export function button(attributes, onClick, ...children) {
+	const made = make("button", attributes, ...children);
+	made.addEventListener("click", onClick);
+	return made;
+}
+
+/** `tone`: "good", "mixed" or none. */
+export const badge = (text, tone = "") => make("span", { class: `badge ${tone}` }, text);
+
+export const counts = (one) => make("span", { class: "counts" }, one.added || one.removed ? [make("ins", {}, `+${one.added}`), " ", make("del", {}, `−${one.removed}`)] : "");
+
+/** Put `items` into `place`; what is as it was stays there, with its focus and whatever is selected in it. */
+export function fill(place, items, draw) {
+	const focused = document.activeElement, before = new Map([...place.children].map((one) => [one.dataset.key, one]));
+	const after = items.map(([key, item]) => {
+		const text = JSON.stringify(item), old = before.get(key);
+		if (old && old.drawn === text) return old;
+		const made = draw(item, old);
+		made.dataset.key = key;
+		made.drawn = text;
+		if (made === old) return made;
+		if (old && old === document.activeElement) queueMicrotask(() => made.focus({ preventScroll: true }));
+		if (before.size && !old && made.matches("li:not(.item)")) made.classList.add("new");
+		return made;
+	});
+	for (const one of [...place.children]) if (!after.includes(one)) one.remove();
+	after.forEach((one, at) => one === place.children[at] || place.insertBefore(one, place.children[at] || null));
+	if (focused !== document.activeElement && place.contains(focused)) focused.focus({ preventScroll: true }); // a move takes it away
+}
+
+/** Set the `options` of a select, each as `[value, label]`. */
+export function fillSelect(select, options, selected) {
+	fill(select, options.map((option) => [option[0], option]), ([value, label]) => make("option", { value }, label));
+	if (select.value !== selected) select.value = selected;
+}

@@ -1,0 +1,64 @@
+// Requests to the hub.
+
+import { secret } from "./link.js";
+import { redraw } from "./selection.js";
+
+/** The hub's last answer about the selection. */
+class Resource {
+	#name;
+	#subject = "";
+	#query = "";
+	#stamp = null;
+	#answer;
+	#request = null;
+
+	constructor(name) {
+		this.#name = name;
+	}
+
+	/** The answer about `subject`, if it has come. It is asked for again, with `options`, whenever `stamp` has changed. */
+	get(subject, stamp, options = {}) {
+		const isOther = JSON.stringify(subject) !== this.#subject;
+		if (isOther) this.#answer = undefined;
+		if (isOther || (stamp !== this.#stamp && !this.#request)) {
+			this.#subject = JSON.stringify(subject);
+			this.#query = new URLSearchParams({ ...subject, ...options });
+			this.#stamp = stamp;
+			this.reload();
+		}
+		return this.#answer;
+	}
+
+	async reload() {
+		const request = this.#request = read(`${this.#name}?${this.#query}`);
+		const answer = await request;
+		if (request !== this.#request) return; // a later one has replaced it
+		this.#request = null;
+		this.#answer = answer || { ...this.#answer, problem: "The changes cannot be loaded. To reconnect: synapse-git web" };
+		redraw();
+	}
+}
+
+export const loadedTurns = new Resource("turns");
+export const loadedDiff = new Resource("diff");
+
+/** The document at `path`, or null if there is no answer. */
+export const read = (path) => fetch(path).then((response) => response.json()).catch(() => null);
+
+/** Have the hub act. Any failure comes back as a refusal. */
+export async function post(action, body) {
+	const headers = { "Content-Type": "application/json", "Synapse-Secret": secret };
+	try {
+		// Under the page's own referrer policy, a browser may send the origin as "null".
+		const response = await fetch(action, { method: "POST", headers, body: JSON.stringify(body), referrerPolicy: "same-origin" });
+		if (response.headers.get("Content-Type") === "application/json") return await response.json();
+		return { result: "refused", text: "That did not work", details: [await response.text()] };
+	} catch {
+		return {
+			result: "refused",
+			text: "The hub does not answer",
+			details: ["It is not known whether anything was changed. A new page will show it."],
+			commands: [["Open one", "synapse-git web"]],
+		};
+	}
+}

@@ -1,0 +1,65 @@
+// The keyboard. Each key does what a click would.
+
+import { closeResult } from "./actions.js";
+import { foldAll } from "./diff.js";
+import { find } from "./dom.js";
+import { focusedStop, focusStop, stops } from "./focus.js";
+
+// From left to right.
+const PANES = ["places", "parts", "review"];
+
+function activePane() {
+	const focused = PANES.find((id) => find(id).contains(document.activeElement));
+	const beginsInTurns = document.body.classList.contains("acts") && find("parts").children.length > 0;
+	return focused || (beginsInTurns ? "parts" : "places");
+}
+
+/** Go `step` entries down in a pane. With 0, go to its current one. */
+function move(pane, step) {
+	if (pane === "review") {
+		const all = stops();
+		const next = all[Math.max(all.indexOf(focusedStop()), 0) + step];
+		if (next) focusStop(next);
+		return Boolean(next);
+	}
+	const options = [...find(pane).querySelectorAll("button")];
+	const next = options[options.findIndex((option) => option.hasAttribute("aria-current")) + step];
+	next?.focus();
+	if (step) next?.click();
+	return Boolean(next);
+}
+
+function changePane(step) {
+	const pane = PANES[PANES.indexOf(activePane()) + step];
+	return Boolean(pane) && move(pane, 0);
+}
+
+/** Click the button for `action` in the first of `scopes` that has one. */
+function press(action, ...scopes) {
+	scopes.map((scope) => scope?.querySelector(`[data-action="${action}"]`)).find(Boolean)?.click();
+}
+
+const MOVES = {
+	ArrowDown: () => move(activePane(), 1),
+	ArrowUp: () => move(activePane(), -1),
+	j: () => move(activePane(), 1),
+	k: () => move(activePane(), -1),
+	ArrowRight: () => changePane(1),
+	ArrowLeft: () => changePane(-1),
+};
+const COMMANDS = {
+	// On a hunk that is undone already, this must not reach for its file or its turn.
+	u: () => press("undo", focusedStop() || find("summary")),
+	r: () => press("redo", focusedStop(), find("summary"), find("result")),
+	v: () => press("seen", find("summary")),
+	f: foldAll,
+	Escape: closeResult,
+};
+
+export function onKey(event) {
+	// A held Enter would press the Undo that has the focus, and then answer its dialog.
+	if (event.repeat && event.key === "Enter") event.preventDefault();
+	if (event.ctrlKey || event.metaKey || event.altKey || find("dialog").open || event.target.matches("select")) return;
+	if (MOVES[event.key]?.()) event.preventDefault();
+	if (!event.repeat) COMMANDS[event.key]?.();
+}

@@ -1,0 +1,37 @@
+// The list of what needs the person.
+
+import { actionButton, markSeen } from "./actions.js";
+import { fill, find, make } from "./dom.js";
+import { canAct } from "./link.js";
+import { keyOf, option, rowsOf } from "./selection.js";
+import { ago } from "./times.js";
+import { visible } from "./words.js";
+
+const KINDS = { question: "asks you", error: "failed", loss: "lost work", stashed: "in the stash", stalled_landing: "stalled", failed_landing: "not landed", conflict: "conflict", finished: "finished", message: "message" };
+
+const hasMarks = (item) => Object.keys(item.marks).length > 0;
+const canDismiss = (item) => hasMarks(item) && canAct(item.repository);
+
+/** A click on it selects the changes that it is about, if it has a row. */
+function drawItem(item) {
+	const isFinished = item.kind === "finished", command = item.advice.indexOf("synapse-git ");
+	const text = item.choice ? option({}, item.choice, false, item.text) : item.text;
+	const detail = item.detail && make("div", { class: "detail" }, isFinished ? `“${item.detail}”` : item.detail);
+	const advice = item.advice && !(isFinished && item.choice) && make("span", { class: "advice" },
+		command < 0 ? item.advice : [item.advice.slice(0, command), make("code", {}, item.advice.slice(command))]);
+	return make("li", { class: `item ${item.kind}` }, make("span", { class: "kind" }, KINDS[item.kind]), make("div", {}, text, detail, advice),
+		make("span", { class: "since" }, item.where && `${visible(item.where)} · `, ago(item.at)),
+		item.canDismiss && actionButton("Seen", { "aria-label": `Seen: ${item.text}` }, () => markSeen([item])));
+}
+
+export function drawNeeds(view, names) {
+	const items = view.needs_you.map((item) => {
+		const place = view.worktrees.find((one) => one.worktree && one.worktree === item.worktree), rows = place ? rowsOf(place) : [];
+		const row = rows.find((one) => one.name === item.agent) || (item.kind === "loss" ? null : rows[0]);
+		const choice = row && { worktree: keyOf(place), name: row.name, part: "", file: "" };
+		return [item.id, { ...item, choice, canDismiss: canDismiss(item), advice: item.advice_anywhere, where: names.size > 1 && names.get(item.repository) }];
+	});
+	fill(find("items"), items, drawItem);
+	find("needs").hidden = !items.length;
+	find("dismiss").hidden = !view.needs_you.some((item) => hasMarks(item) && !canDismiss(item));
+}

@@ -1,0 +1,59 @@
+// All but the review: the title, what needs the person, who works where, and what happened.
+
+import { fill, find, make } from "./dom.js";
+import { hue } from "./hues.js";
+import { typedIn } from "./link.js";
+import { drawNeeds } from "./needs.js";
+import { drawMachine, drawPlaces } from "./places.js";
+import { ownPlaces } from "./selection.js";
+import { clock } from "./times.js";
+import { count, visible } from "./words.js";
+
+const STATES = ["working", "idle", "blocked", "waiting for you"];
+
+/** What to call each repository: its directory, or its whole path where two have the same. */
+function repositoryNames(view) {
+	const roots = new Map([...view.worktrees, ...view.needs_you].map((one) => [one.repository, one.repository.replace(/\/\.git$/, "")]));
+	const last = (root) => root.slice(root.lastIndexOf("/") + 1), all = [...roots.values()].map(last);
+	const isUnique = (root) => all.indexOf(last(root)) === all.lastIndexOf(last(root));
+	return new Map([...roots].map(([repository, root]) => [repository, (isUnique(root) ? last(root) : root) || "Shared with other machines"]));
+}
+
+function drawNews(one) {
+	const marks = { refused: "✕", conflict: "◆", override: "▲", landing: "✓", push: "↑", failed_landing: "✕" };
+	return make("li", { class: one.kind, ...hue(one.agent) }, make("time", {}, clock(one.at)),
+		make("span", {}, marks[one.kind] ? make("span", { class: "mark", "aria-hidden": "true" }, marks[one.kind]) : "", make("b", {}, one.agent), ` ${one.text.replace(/-(?=\d)/g, "\u2011")}`)); // names stay on one line
+}
+
+function stateOf(agent) {
+	if (agent.asking) return "waiting for you";
+	if (agent.waits.length) return "blocked";
+	return agent.state || (agent.tasks.length ? "working" : "");
+}
+
+/** Count the agents by state. One that is in several worktrees counts once. */
+function titleOf(view) {
+	const agents = view.worktrees.flatMap((place) => place.agents).filter((agent) => agent.name !== "you" && STATES.includes(stateOf(agent)));
+	const states = [...new Map(agents.map((agent) => [agent.name, stateOf(agent)])).values()];
+	if (!states.length) return "No active agents";
+	const counted = STATES.filter((state) => states.includes(state)).map((state) => `${states.filter((one) => one === state).length} ${state}`);
+	return `${count(states.length, "agent")}: ${counted.join(", ")}`;
+}
+
+export function drawOverview(view) {
+	view.worktrees.flatMap((place) => place.agents.map((one) => one.name)).sort().forEach(hue);
+	const title = titleOf(view), names = repositoryNames(view);
+	find("title").textContent = title;
+	document.title = `${view.needs_you.length ? `(${view.needs_you.length}) ` : ""}${title} · synapse-git`;
+	const problems = new Set(view.worktrees.map((place) => place.problem).filter(Boolean));
+	fill(find("problems"), [...problems].map((text) => [text, text]), (text) => make("p", {}, text));
+	drawNeeds(view, names);
+	drawPlaces(view, names);
+	find("quiet").hidden = !typedIn || !view.worktrees.length || ownPlaces(view).length > 0;
+	find("quiet").textContent = `Nothing to show for ${visible(typedIn || "")}. In your other repositories:`;
+	find("team").hidden = !view.machines.length;
+	fill(find("machines"), view.machines.map((machine) => [`${machine.namespace} ${machine.name}`, machine]), drawMachine);
+	const news = [...view.news, ...view.activity.map((one) => ({ ...one, agent: one.subject, text: one.text + (one.prompt && `: “${one.prompt}”`) }))].sort((one, other) => one.at - other.at);
+	fill(find("news"), news.reverse().map((one) => [`${one.at} ${one.agent} ${one.text}`, one]), drawNews);
+	if (!news.length) find("news").replaceChildren(make("li", { class: "nothing" }, "Nothing yet."));
+}

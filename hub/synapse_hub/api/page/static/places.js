@@ -1,0 +1,86 @@
+// The worktrees with their agents, and the other machines of a team.
+
+import { counts, fill, find, make } from "./dom.js";
+import { hue } from "./hues.js";
+import { chosen, isUncertain, keyOf, option, ownPlaces, rowsOf } from "./selection.js";
+import { ago } from "./times.js";
+import { count, few, visible } from "./words.js";
+
+/** The first of `number` files. */
+function file(path, number) {
+	const cut = path.lastIndexOf("/") + 1;
+	return make("span", { class: "at path", title: path }, cut > 0 && make("span", { class: "in" }, path.slice(0, cut)), make("span", {}, path.slice(cut)),
+		number > 1 && make("span", { class: "others" }, `and ${number - 1} more`));
+}
+
+function drawState(agent) {
+	if (agent.asking) return make("span", { class: "since asking" }, "asks you");
+	if (agent.error) return make("span", { class: "since failed" }, "failed");
+	if (agent.state) return make("span", { class: `since ${agent.state}` }, agent.state);
+	if (isUncertain(agent)) return make("span", { class: "since" }, agent.name.endsWith(" or you") ? "may be yours" : "either");
+	const at = agent.since || agent.seen;
+	return make("span", { class: "since" }, at ? ago(at) : "");
+}
+
+function drawAgent(agent) {
+	const work = agent.work;
+	const files = agent.everything ? make("span", { class: "at" }, "everything")
+		: work.files ? file(work.first[0].path, work.files) : agent.files ? file(agent.paths[0], agent.files) : null;
+	const more = [
+		...agent.tasks.map((one) => one.note && make("span", {}, one.note)),
+		agent.wanted.length && make("b", {}, `${few(agent.wanted)} ${agent.wanted.length === 1 ? "is" : "are"} waiting`),
+		...agent.waits.map((one) => make("b", {}, `waiting for ${one.for}: ${few(one.paths) || "everything"}`)),
+		agent.messages && make("span", {}, `${count(agent.messages, "message")} unread`),
+	].filter(Boolean);
+	const isIdle = agent.state ? agent.state === "ended" : !files;
+	return option({ class: isIdle ? "row idle" : "row", ...hue(agent.name) }, { worktree: agent.worktree, name: agent.name, part: "", file: "" }, agent.current,
+		make("span", { class: "who", title: agent.name }, agent.name || "no agent"), counts(work), drawState(agent),
+		agent.task ? make("span", { class: "task", title: agent.task }, agent.task) : files,
+		more.length ? make("span", { class: "more" }, more) : "");
+}
+
+function drawPlace(place, old) {
+	const made = old || make("section", { class: "place card" }, make("div", { class: "title" }), make("div"));
+	made.firstChild.replaceChildren(
+		make("h3", { title: place.place }, place.name),
+		make("span", { class: "path" }, place.branch || (place.place ? `no branch${place.head && ` (${place.head.slice(0, 7)})`}` : "all worktrees")),
+		place.slow ? make("span", { class: "none" }, "still being read") : "",
+		/^https?:\/\//.test(place.pull_request) ? make("a", { class: "request", href: place.pull_request, target: "_blank", rel: "noopener noreferrer" }, "pull request") : "",
+		place.progress && make("span", { class: `progress ${place.need}` }, place.progress));
+	const worktree = keyOf(place);
+	fill(made.lastChild, rowsOf(place).map((one) => [one.name, { ...one, worktree, current: one.name === place.chosen }]), drawAgent);
+	return made;
+}
+
+function drawRepository(group, old) {
+	const made = old || make("section", { class: "repository" }, make("h2"), make("div"));
+	made.firstChild.textContent = visible(group.name);
+	fill(made.lastChild, group.places.map((one) => [keyOf(one), one]), drawPlace);
+	return made;
+}
+
+/** The repository in which `web` was typed comes first, then the one with the most urgent worktree. */
+export function drawPlaces(view, names) {
+	const groups = new Map([...ownPlaces(view), ...view.worktrees].map((one) => [one.repository, { name: names.get(one.repository), places: [] }]));
+	for (const place of view.worktrees) groups.get(place.repository).places.push({ ...place, chosen: keyOf(place) === chosen.worktree ? chosen.name : null });
+	if (groups.size) fill(find("places"), [...groups], drawRepository);
+	else find("places").replaceChildren(make("p", { class: "card nothing" }, "Agents appear here once they edit a file in a guarded repository. To guard one: ", make("code", {}, "synapse-git install")));
+}
+
+function drawBranch(branch) {
+	const more = branch.files - branch.paths.length;
+	return make("div", { class: "branch" },
+		make("div", { class: "title" }, make("b", {}, branch.branch || "no branch"),
+			branch.changed_at > 0 && make("span", { class: "none" }, "changed ", ago(branch.changed_at)),
+			branch.conflicts.length > 0 && make("span", { class: "progress conflict" }, `conflicts with your ${few(branch.conflicts)}`)),
+		branch.agents.map((agent) => make("div", {}, `${agent.name} `, make("span", { class: "none" }, agent.state), agent.task && ` “${agent.task}”`)),
+		make("div", { class: "path" }, branch.paths.join(", "), more > 0 && ` and ${more} more`));
+}
+
+export function drawMachine(machine) {
+	const freshness = machine.stale ? make("span", { class: "progress conflict" }, "last heard ", ago(machine.heard_at), ", may be out of date")
+		: make("span", { class: "progress" }, "reported ", ago(machine.heard_at));
+	return make("section", { class: "place card" },
+		make("div", { class: "title" }, make("h3", {}, visible(machine.name)), make("span", { class: "path" }, visible(machine.namespace)), freshness),
+		machine.branches.length ? machine.branches.map(drawBranch) : make("div", { class: "branch none" }, "No unmerged work."));
+}

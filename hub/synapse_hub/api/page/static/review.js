@@ -1,0 +1,126 @@
+// The review of the selected agent: load its turns and the selected diff, and put them on the page.
+
+import { actionButton, markSeen, redo, undo } from "./actions.js";
+import { commandsFor, drawCommand } from "./commands.js";
+import { drawFiles, foldAll } from "./diff.js";
+import { fill, fillSelect, find, make } from "./dom.js";
+import { loadedDiff, loadedTurns } from "./hub.js";
+import { canAct, isReadOnly } from "./link.js";
+import { choose, chosen, isUncertain, keyOf, redraw, rowsOf } from "./selection.js";
+import { ago, clock } from "./times.js";
+import { defaultPart, drawFacts, drawParts, partsOf } from "./turns.js";
+import { count, visible } from "./words.js";
+
+const TURNS_AT_A_TIME = 50;
+const COMMANDS_WITH_BUTTONS = ["Undo", "Mark as seen"];
+let turnLimit = TURNS_AT_A_TIME;
+let drawnChoice = "";
+
+export function listenToControls() {
+	find("fold").addEventListener("click", foldAll);
+	find("files").addEventListener("change", (event) => choose({ file: event.target.value }));
+	find("agent").addEventListener("change", (event) => {
+		const [worktree, name] = JSON.parse(event.target.value);
+		choose({ worktree, name, part: "", file: "" });
+	});
+	find("earlier").addEventListener("click", () => {
+		turnLimit += TURNS_AT_A_TIME;
+		redraw();
+	});
+}
+
+/** Changes whenever the turns or diffs in `place` may have. */
+function stampOf(view, place) {
+	const happened = view.activity.filter((event) => event.repository === place.repository).map((event) => event.at);
+	const agents = place.agents.map((agent) => [agent.work, agent.state, agent.unseen]);
+	return JSON.stringify([place.head, place.ahead, agents, happened, place.other_sides]);
+}
+
+const whose = (place, agent) => visible(agent.name ? `Changes by ${agent.name} in ${place.name}` : `Changes in ${place.name}`);
+
+/** In a narrow window the list of worktrees is far below, and this stands in for it. */
+function drawAgentChoice(view) {
+	const options = view.worktrees.flatMap((place) => rowsOf(place).map((agent) => [JSON.stringify([keyOf(place), agent.name]), whose(place, agent)]));
+	fillSelect(find("agent"), options, JSON.stringify([chosen.worktree, chosen.name]));
+}
+
+function drawSummary({ part, target, undoId, unseen }) {
+	const summary = make("div", { "data-stop": "/", tabindex: -1 },
+		make("div", { class: "about" }, make("h2", {}, visible(part.title)), drawFacts(part, part.at && ago(part.at))));
+	if (unseen.length) summary.append(actionButton("Seen", { "data-action": "seen", title: "Keep it, and take it off your list" }, () => markSeen(unseen)));
+	if (target && undoId) summary.append(actionButton("Redo", { "data-action": "redo" }, () => redo(undoId)));
+	if (target && part.undone !== "undone") {
+		const label = part.number ? "Undo turn" : "Undo all";
+		summary.append(actionButton(part.undone ? "Undo the rest" : label, { class: part.files ? "button primary" : "button", "data-action": "undo" }, () => undo(target)));
+	}
+	return summary;
+}
+
+/** The items that Seen beside `part` takes off the list. It must not hide a turn that is not shown. */
+function unseenIn(view, place, part) {
+	const isShown = (number) => part.name === "new" || number === part.number;
+	const isOwn = (item) => item.kind === "finished" && item.worktree === place.worktree && item.agent === chosen.name;
+	return view.needs_you.filter((item) => canAct(item.repository) && isOwn(item) && item.turns.every(isShown));
+}
+
+function claimsOf(agent) {
+	if (!agent.tasks.length) return "Nothing to review.";
+	const more = agent.files > agent.paths.length ? ` and ${agent.files - agent.paths.length} more` : "";
+	return `Claimed since ${clock(agent.since)}: ${agent.everything ? "everything" : agent.paths.join(", ") + more}`;
+}
+
+function noteOn(place, agent, turns, part, diff) {
+	const notes = new Set([turns?.problem, diff?.problem, diff?.note].filter(Boolean));
+	if (diff?.cut) notes.add("Only the first part is shown. The diff command shows all of it.");
+	if (notes.size) return [...notes].join(" ");
+	if (!turns || (part && !diff)) return "Loading …";
+	if (!part) return claimsOf(agent);
+	if (part.name === "new" && canAct(place.repository)) return "To undo something, select its turn.";
+	return diff.files.length ? "" : "No changes.";
+}
+
+function drawRights(place) {
+	const acts = canAct(place?.repository);
+	document.body.classList.toggle("acts", acts);
+	if (isReadOnly()) find("rights").textContent = "read-only";
+	else find("rights").textContent = acts || !place ? "" : "read-only: this link acts in another repository";
+}
+
+function drawChanges(view, place, agent, part, diff) {
+	const files = diff?.files || [];
+	const selected = files.find((file) => file.name === chosen.file);
+	const acts = canAct(place.repository) && diff?.version && !isUncertain(agent);
+	const target = acts ? { worktree: place.worktree, writer: agent.name, part: part.name, version: diff.version } : null;
+	const summary = part && { part, target, undoId: diff?.undos?.[0]?.id, unseen: unseenIn(view, place, part) };
+	fill(find("summary"), summary ? [["summary", summary]] : [], drawSummary);
+	find("tools").hidden = files.length < 2;
+	fillSelect(find("files"), [["", `All ${count(files.length, "file")}`], ...files.map((file) => [file.name, file.name])], selected?.name || "");
+	drawFiles(selected ? [selected] : files, diff, target);
+	const commands = commandsFor(place, agent, part, selected).filter(([label]) => !(acts && COMMANDS_WITH_BUTTONS.includes(label)));
+	fill(find("commands"), commands.map((command) => [command[0], command]), drawCommand);
+}
+
+export function drawReview(view) {
+	const place = view.worktrees.find((listed) => keyOf(listed) === chosen.worktree);
+	const agent = place && rowsOf(place).find((row) => row.name === chosen.name);
+	drawRights(place);
+	find("review").hidden = find("turns").hidden = !agent;
+	if (!agent) return;
+	const query = { worktree: place.worktree, writer: agent.name };
+	const stamp = stampOf(view, place);
+	const turns = loadedTurns.get(query, `${stamp} ${turnLimit}`, { limit: turnLimit });
+	const parts = turns ? partsOf(place, agent, turns.turns || []) : [];
+	const part = parts.find((listed) => listed.name === chosen.part) || defaultPart(place, parts);
+	// A new turn must not take the place of the one that the person is about to undo.
+	if (part && canAct(place.repository)) chosen.part = part.name;
+	const diff = part && loadedDiff.get({ ...query, part: part.name }, stamp);
+
+	find("whose").textContent = whose(place, agent);
+	find("earlier").hidden = !(turns?.turns?.length >= turnLimit);
+	find("note").textContent = noteOn(place, agent, turns, part, diff);
+	drawAgentChoice(view);
+	drawParts(parts, part);
+	drawChanges(view, place, agent, part, diff);
+	if (drawnChoice !== JSON.stringify(chosen)) find("review").scrollTop = 0;
+	drawnChoice = JSON.stringify(chosen);
+}

@@ -1,0 +1,108 @@
+"""Undo what was clicked, or ask what the command would ask on a terminal. Nothing is forced."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from contextlib import closing
+from functools import partial
+
+from msgspec.structs import replace
+
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.undo.request import Outcome
+from synapse_git.changes.undo_key import absence, next_turn, reasons, ways_on
+from synapse_git.changes.undo_key.turn_states import State, TurnStates
+from synapse_git.changes.undo_key.ways_on import Attempt, Way
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.lines.writers import YOU
+from synapse_git.history.storage.turns import Turn
+from synapse_git.views import review, shown_changes
+from synapse_git.views.replies.actions import ActionReply
+from synapse_hub.service.page import targets, wording
+from synapse_hub.service.page.targets import Click, Stale, UndoTarget
+from synapse_hub.service.undoing import Undoing
+
+_STALE = ActionReply(
+    "stale", "Nothing was undone", ["This has changed since the page showed it. Check it as it is now, and try again."]
+)
+
+
+def run(undoing: Undoing, click: Click) -> ActionReply:
+    """Not for the event loop. Raises: Rejected, SynapseError."""
+    try:
+        return _run(undoing, click)
+    except Stale:
+        return _STALE
+
+
+def _run(undoing: Undoing, click: Click) -> ActionReply:
+    target = targets.find(click)
+    attempt = partial(undoing.undo, target.root)
+    request = target.request
+    plan = attempt(request._replace(dry_run=True))
+    with review.opened_work(os.environ, target.root, click.shown.root) as work:
+        if work is None:
+            raise Stale
+        if hindrance := _hindrance(work, target, plan, attempt):
+            reply, way = hindrance
+            if way is None:
+                return reply
+            if not click.yes:
+                return _as_question(reply, way, target.root)
+            if click.yes != _token(way):  # the yes was for something else
+                raise Stale
+            request = way.request
+        outcome = undoing.undo(target.root, request, check=lambda _: click.check_version())
+        return wording.result(work, target, request, outcome)
+
+
+def _hindrance(
+    work: Work, target: UndoTarget, plan: Outcome, attempt: Attempt
+) -> tuple[ActionReply, Way | None] | None:
+    """Why the click is not enough, and the undo to ask about, if any. None if it is enough."""
+    request = target.request
+    if ways_on.is_complete(plan) and ways_on.changed_paths(plan):
+        if any(map(target.is_exceeded_by, plan.changes)):
+            return wording.tied_changes(plan), Way(request, "Undo them together?", "", plan)
+        if request.writer == YOU and target.hunk is None:
+            return ActionReply("refused", "These are your own changes"), Way(request, "Undo them?", "", plan)
+        return None
+    if plan.left or not request.turn:
+        found = ways_on.find(work, request, plan, attempt)
+        return wording.refusal(work, target, plan, found), wording.way_to_ask(found)
+    turn = turn_review.find(work.store, request.writer, request.turn)
+    why = absence.explain(work, turn, request.pathspecs)
+    reply = ActionReply("refused", "Nothing to undo", [f"As for {reasons.quoted(turn)}, {why}."])
+    return reply, _turn_before(work, target, turn, attempt)
+
+
+def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -> Way | None:
+    """If ``turn`` only answered, the person may mean the last one that changed something."""
+    with closing(TurnStates(work)) as states:
+        if states.of(turn) is not State.NO_CHANGES:
+            return None
+        earlier = next(next_turn.before(work.store, states, turn), None)
+    if earlier is None:
+        return None
+    request = target.request._replace(turn=earlier.number)
+    plan = attempt(request._replace(dry_run=True))
+    name = reasons.quoted(earlier, request.writer)
+    if ways_on.is_complete(plan) and ways_on.changed_paths(plan):
+        return Way(request, f"Undo {name} instead?", "", plan)
+    if way := wording.way_to_ask(ways_on.find(work, request, plan, attempt)):
+        return way._replace(question=f"The one before is {name}. {way.question}")
+    return None
+
+
+def _patch(way: Way) -> bytes:
+    return way.plan.preview.patch if way.plan.preview else b""
+
+
+def _token(way: Way) -> str:
+    return hashlib.sha256(ascii((way.question, ways_on.changed_paths(way.plan))).encode() + _patch(way)).hexdigest()
+
+
+def _as_question(reply: ActionReply, way: Way, root: str) -> ActionReply:
+    preview = shown_changes.with_files(review.Patches({root: _patch(way)}).as_diff(), root)
+    return replace(reply, result="question", question=way.question, preview=preview, yes=_token(way))

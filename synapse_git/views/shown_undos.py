@@ -1,0 +1,51 @@
+"""Which undos get a Redo beside a turn, or beside a writer's uncommitted changes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.turns.footprints import Footprint
+from synapse_git.changes.undo_key import standing_undos
+from synapse_git.changes.undo_key.standing_undos import StandingUndo
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.storage.store import Stored
+from synapse_git.views.replies.review import ListedUndo
+
+
+def find(work: Work, writer: str, number: int) -> list[ListedUndo]:
+    """Newest first. ``number``: of the turn, 0 for the uncommitted changes. Raises: SynapseError."""
+    undos = [undo for undo in standing_undos.find(work.store) if agent_names.related(undo.writer, writer)]
+    if number:
+        turn = turn_review.find(work.store, writer, number)
+        written = turn_review.entries_of(work.store, writer, turn.start, turn.end)
+        versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+        undos = [undo for undo in undos if _concerns(versions, undo, number, written)]
+    else:
+        undos = [undo for undo in undos if undo.root == work.tree.root and not undo.turns]
+    return [ListedUndo(undo.id, repo_paths.paths_to_wire(undo.paths)) for undo in undos]
+
+
+def _concerns(versions: FileVersions, undo: StandingUndo, number: int, written: Sequence[Stored]) -> bool:
+    """The undo of a hunk or a writer names no turns, so its lines have to tell."""
+    if undo.turns:
+        return number in undo.turns
+    undone = {(stored.worktree, stored.path): stored for stored in undo.entries}
+    for write in written:
+        later = undone.get((write.worktree, write.path))
+        if later and later.id > write.id and _takes_from(versions, later, write):
+            return True
+    return False
+
+
+def _takes_from(versions: FileVersions, undo: Stored, write: Stored) -> bool:
+    made, undone = versions.change(write), versions.change(undo)
+    old, new, before, after = map(versions.load, (made.before, made.after, undone.before, undone.after))
+    if not (old and new and before and after):
+        return False
+    footprint = Footprint(old, new)
+    return after == old or footprint.count_in(after) < footprint.count_in(before)
