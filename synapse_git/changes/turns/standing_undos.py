@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from synapse_git.changes.turns.file_versions import Change, FileVersions
 from synapse_git.changes.turns.footprints import Footprint
-from synapse_git.history.storage.records import Entry, EntryKind
+from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL, Entry, EntryKind
 from synapse_git.history.storage.store import Store, Stored
 
 
@@ -47,6 +47,10 @@ def _may_bring_lines_back(entry: Entry) -> bool:
 
 
 def _reversed_by(versions: FileVersions, undos: Sequence[Stored], later: Change) -> Iterator[Stored]:
+    call = later.stored.entry.call if later.stored else ""
+    if call.startswith(REDO_CALL):  # a redo names its undo
+        yield from (undo for undo in undos if undo.entry.call == UNDO_CALL + call.removeprefix(REDO_CALL))
+        return
     for stored in reversed(undos):
         undo = versions.change(stored)
         if versions.is_same(later.after, undo.before):

@@ -160,3 +160,9 @@ def test_your_line_between_two_turns_comes_back_if_the_second_deleted_it(session
     session.turn("f", "mine\n", "")
     assert not session.undo(1, 2).left
     assert session.repo.read("f") == numbered().replace("line 9\n", "line 9\nmine\n")
+
+
+def test_a_turn_whose_only_line_was_rewritten_has_a_conflict(session):
+    session.turn("f", "line 2\n", "line 2\nsize = 1\n")
+    session.turn("f", "size = 1", "size = 2")
+    assert [place.turns for place in session.undo(1).left] == [[2]]

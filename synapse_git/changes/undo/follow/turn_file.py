@@ -121,7 +121,7 @@ class TurnFile:
             part,
             paths=part.paths if first.mode else part.paths._replace(base=""),
             now=now,
-            in_head=self._versions.load(head),
+            in_head=None if self._is_committed else self._versions.load(head),
             taken_along=amended.by_hooks | amended.corrections | self._brought_back(),
             corrections=self._places_of(amended.corrections, replay.lines or ()),
         )

@@ -41,6 +41,7 @@ class FilePart:
     # Its name before all changes in `lines`, without the chosen changes, and now.
     paths: Paths
     now: Blob = MISSING
+    # HEAD's version, unless that may be built on the chosen changes. A result that equals it can stand alone.
     in_head: Blob | None = None
 
     # Set only if no later change of the file still stands.
