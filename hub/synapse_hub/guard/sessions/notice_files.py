@@ -47,6 +47,7 @@ class Record(msgspec.Struct):
 
     ``branches``: by checkout, the branch that the agent knows, or of which a waiting notice tells.
     ``covered``: by topic and file, the entry of the history up to which the guard's notices tell of its changes.
+    ``for_person``: the sentences that the session's hooks have yet to show to the person.
     """
 
     waiting: list[Notice] = []
@@ -54,6 +55,7 @@ class Record(msgspec.Struct):
     bookmarks: dict[str, Bookmark] = {}
     branches: dict[str, str] = {}
     covered: dict[str, int] = {}
+    for_person: list[str] = []
 
 
 class NoticeFiles:

@@ -77,7 +77,25 @@ class Notices:
             with self._changing(agent) as record:
                 record.waiting = [notice for notice in record.waiting if notice not in notices]
 
+    def add_for_person(self, session: str, text: str) -> None:
+        with self._changing(session) as record:
+            record.for_person.append(text)
+            del record.for_person[:-MAX_WAITING]
+
     # ---- the answer to the current hook ----
+
+    def for_person(self, session: str) -> list[str]:
+        """The texts that this hook shows to the person. They wait until its answer is delivered."""
+        with self._lock:
+            shown = list(self._record(session).for_person)
+
+        def remove_shown() -> None:
+            with self._changing(session) as record:
+                record.for_person = [text for text in record.for_person if text not in shown]
+
+        if shown:
+            receipts.current().on_delivery(remove_shown)
+        return shown
 
     def await_previous_answer(self, agent: str) -> None:
         """Wait until it is known what the agent's previous answer has told it."""

@@ -18,7 +18,7 @@ from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories
 
-_MAX_REPORTS = 1000
+_MAX_EXPECTED_COMMITS = 1000
 
 
 class Made(NamedTuple):
@@ -43,18 +43,13 @@ class Authorship:
         self._sessions = sessions
         # By git dir: HEAD when an agent began to commit the person's work. Hooks do not learn the commit's id.
         self._mixed_on: dict[str, str] = {}
-        # By git dir and HEAD: the person's lines in the expected commit. By session: the sentences not yet shown.
+        # By git dir and HEAD: the person's lines in the expected commit.
         self._corrections: dict[tuple[str, str], str] = {}
-        self._reports: dict[str, list[str]] = {}
-
-    def take_reports(self, session: str) -> list[str]:
-        """For the person, once: which of their lines have gone into the session's commits."""
-        return self._reports.pop(session, [])
 
     def expect_commit(self, here: Checkout, *, has_persons_work: bool, corrections: str) -> None:
         """An agent's commit has passed its check. ``corrections``: from `committed_corrections.describe`."""
         self._corrections[here.git_dir, refs.head(here.git_dir)] = corrections
-        trim(self._corrections, _MAX_REPORTS)
+        trim(self._corrections, _MAX_EXPECTED_COMMITS)
         if has_persons_work:
             self._mixed_on[here.git_dir] = refs.head(here.git_dir)
         else:
@@ -68,8 +63,7 @@ class Authorship:
         parent = old_head if old_head.strip("0") else ""  # the reflog has zeros before the first commit
         corrections = self._corrections.pop((here.git_dir, parent), "")
         if agent and corrections:
-            self._reports.setdefault(top(agent), []).append(f"Commit {commit[:8]} includes {corrections}.")
-            trim(self._reports, _MAX_REPORTS)
+            self._sessions.notices.add_for_person(top(agent), f"Commit {commit[:8]} includes {corrections}.")
 
     def record_checkout(self, here: Checkout, agent: str) -> None:
         """A command of the agent has had Git write the files of another commit."""

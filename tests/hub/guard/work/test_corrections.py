@@ -77,6 +77,15 @@ def test_the_user_is_shown_once_where_the_commit_has_corrections(box, agent, com
     assert not agent.event("Stop").shown
 
 
+def test_the_notice_of_corrections_outlasts_the_hub(box, agent):
+    save(box, BASE + CORRECTED["reworded"])
+    prompt(agent)
+    assert not agent.run("git commit -m cut cut.py", yes=True, agent_id="helper").shown
+    box.done("synapse-git", "hub", "stop")
+    box.done("synapse-git", "hub", "start")
+    assert agent.event("Stop").shown.endswith("includes your corrections at cut.py:7.")
+
+
 def test_a_deleted_line_is_not_listed_but_can_be_recovered(box, agent):
     save(box, NOTE + BASE + CORRECTED["deleted"])
     assert "has removed lines of yours in cut.py (at line 7)" in prompt(agent)

@@ -64,7 +64,7 @@ class News:
         lines = self._other_branch(run, dialect)
         is_due = event.moment in (Moment.AFTER, Moment.TURN_END)
         if is_due and not (event.subagent or event.interrupted or event.may_drop_answer):
-            lines += self._guard.authorship.take_reports(run.agent)
+            lines += self._guard.sessions.notices.for_person(run.agent)
         return [f"synapse-git: {line}" for line in lines]
 
     def _other_branch(self, run: HookRun, dialect: Dialect) -> list[str]:
