@@ -214,17 +214,18 @@ class Inquiry:
             suspects = servers  # in `npm install && npm run dev`, only the server goes on
         elif suspects and not job.follows_edit(changed.at):
             return self._doubt(suspects)  # at its start and end, it counts as a command
-        if any(map(self._is_writing_job, suspects)):
+        # In `python migrate.py && python app.py`, the last program is the one that goes on.
+        is_generator = bool(suspects) and suspects[-1].step.role is JobRole.GENERATOR
+        if is_generator or any(map(self._is_output_of, suspects)):
             return ""
         # A job that an earlier release has stored may have no name.
         return (suspects[-1].step.name if suspects else "") or "a background job"
 
-    def _is_writing_job(self, suspect: Suspect) -> bool:
+    def _is_output_of(self, suspect: Suspect) -> bool:
         step = suspect.step
         if step.purpose in (Purpose.CHECKS_OUT, Purpose.COMMITS):
             return self._is_meant_to_write(suspect)
-        is_its_output = suspect.standing is Evidence.TARGET or step.reach is Reach.INSTALLED
-        return is_its_output or step.role is JobRole.GENERATOR
+        return suspect.standing is Evidence.TARGET or step.reach is Reach.INSTALLED
 
     def _suspects_in_job(self, job: Job) -> Iterator[Suspect]:
         call = job.call

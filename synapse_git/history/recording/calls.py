@@ -34,6 +34,7 @@ _LONGEST_CALL_S = 3600.0
 _LONGEST_FOLLOW_UP_S = 120.0
 _ENDED_JOB_KEPT_S = 30.0
 _MAX_WINDOWS = 8
+_MAX_AGENTS = 1000
 _MAX_DECIDED = 400
 _MAX_CONFIRMED = 10_000
 
@@ -58,6 +59,7 @@ class Calls:
         self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
         self._decline_checks: dict[str, Callable[[], bool]] = {}
         self._jobs = _stored_jobs(store)
+        self._last_edits: dict[str, float] = {}
         self._writes = StepWrites()
         # The calls that were closed or found to run, in that order, each with the monotonic time.
         self._decided: deque[tuple[float, Call]] = deque(maxlen=_MAX_DECIDED)
@@ -192,11 +194,18 @@ class Calls:
         """``call`` has left these processes running, each a PID and its start. Its first window is at ``began``."""
         steps = call.steps and tuple(replace(step, text=b"") for step in call.steps)
         with self._lock:
-            self._set_jobs([*self._jobs, _Running(Job(replace(call, steps=steps), (began,)), tuple(found))])
+            windows = [began]
+            # Agents often edit first, and then start the server.
+            if began - self._last_edits.get(call.agent, 0.0) <= file_writers.JOB_WINDOW_S:
+                windows.append(began)
+            job = Job(replace(call, steps=steps), tuple(windows))
+            self._set_jobs([*self._jobs, _Running(job, tuple(found))])
 
     def edited(self, agent: str) -> None:
         """A dev server or a watcher of ``agent`` may react to its edit."""
         with self._lock:
+            self._last_edits[agent] = time.time()
+            trim(self._last_edits, _MAX_AGENTS)
             self._set_jobs([_with_window(one) if one.job.call.agent == agent else one for one in self._jobs])
 
     def poll_jobs(self) -> None:

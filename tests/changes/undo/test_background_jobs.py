@@ -24,8 +24,10 @@ def agent(box, repo):
 
 
 @contextmanager
-def turn_beside(box, agent, command):
+def turn_beside(box, agent, command, edited_first=""):
     agent.event("UserPromptSubmit", prompt="change it")
+    if edited_first:
+        agent.write(edited_first, "run();\n")
     with agent.calling("Bash", command=command, run_in_background=True):
         job = subprocess.Popen(["sh", "-c", "read _"], cwd=box.cwd, stdin=subprocess.PIPE)
     with job:
@@ -57,6 +59,14 @@ def test_your_files_stay_beside_a_server(box, agent, command, action):
             box.write(path, "mine\n")
     assert finish(box, agent, action) == yours
     assert (box.cwd / ".env").read_text() == "mine\n"
+
+
+@pytest.mark.parametrize("command", ["python3 generate.py && python3 app.py", "docker compose up"])
+def test_your_files_stay_if_the_job_starts_after_the_edit(box, agent, command):
+    with turn_beside(box, agent, command, edited_first="app.js"):
+        box.write("plan.md", "mine\n")
+        box.write("table.js", "mine\n")
+    assert finish(box, agent, "undo --turn 1") == {"plan.md", "table.js"}
 
 
 def test_a_file_that_you_create_as_the_server_starts_stays(box, agent):
