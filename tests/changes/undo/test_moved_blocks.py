@@ -9,6 +9,7 @@ from synapse_git.cli.review import undo_patch
 from synapse_git.history.lines.writers import PERSON
 from synapse_git.history.storage import upkeep
 from tests.changes.recorded import Recorded, numbered
+from tests.simulated_agent.agent import SimulatedAgent
 
 BLOCK = "my first thought\n\nuse the second one\nmy third thought\n"
 FILES = {"f": numbered(30), "g": numbered(30).replace("line", "row")}
@@ -151,3 +152,16 @@ def test_patch_asks_once_for_a_move(box, paths, monkeypatch, capsys):
     assert [offer.path for offer in chosen] == ["f", "g"]
     repo.undo("claude-1", *paths, last=True, changes=[chosen[1].id])
     assert repo.picture() == before
+
+
+def test_the_undo_of_a_move_by_two_commands_leaves_your_block_once(box, repo):
+    box.write("f", FILES["f"])
+    box.done("sh", "-ec", "git add f; git commit -qm f")
+    box.write("f", WITH_BLOCK["f"])
+    agent = SimulatedAgent.started(box)
+    agent.event("UserPromptSubmit", prompt="move it down")
+    agent.run("sed -n 5,8p f >../block && sed -i.old 5,8d f && rm f.old", yes=True)
+    agent.run("cat ../block >>f")
+    agent.event("Stop")
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / "f").read_text() == WITH_BLOCK["f"]

@@ -12,6 +12,7 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
+from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching, line_owners, same_file
 from synapse_git.history.lines.line_matching import is_significant
@@ -23,8 +24,8 @@ from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.losses.earlier_writers import EarlierWriters
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.losses.survival import divide
-from synapse_git.history.storage import file_owners
-from synapse_git.history.storage.records import UNDO_CALL, Copy
+from synapse_git.history.storage import clipboard, file_owners
+from synapse_git.history.storage.records import UNDO_CALL, Copy, Entry
 from synapse_git.history.storage.store import Status, Store, Stored
 
 # Earlier removals whose lines are looked for when a file gains some: from that path, and lately from any other.
@@ -171,6 +172,8 @@ class Returns:
             bool(draft.cause.writer.agents) and _has_others_lines(back, draft.cause.writer)
         )
         is_repair = is_for_others and stored.path == draft.path and not draft.cause.exact
+        if is_repair and not put_back and self._is_paste(draft, entry):
+            is_repair = False  # the undo of the turn puts the cut lines back, so it has to take these out
         draft.popped |= bool(entry.stashed) or is_repair
         # A pass may see the file between a stash and its pop, and the stash entry no longer.
         if is_repair and entry.call and entry.call == draft.cause.call and not self.reduced[stored.id].status:
@@ -185,6 +188,16 @@ class Returns:
             # An agent that repairs its damage with an edit tool shares the line with its owner.
             also = frozenset({draft.cause.writer}) if draft.cause.exact else NOBODY
             draft.returned += [replace(hunk, owners=hunk.owners | also) for hunk in back]
+
+    def _is_paste(self, draft: Draft, cut: Entry) -> bool:
+        """Does an agent write out the lines that an earlier call of this turn has cut?"""
+        cause = draft.cause
+        if cause.kind is not CallKind.TYPES or cause.call == cut.call or cut.discarded_by_move:
+            return False
+        if not (cause.writer.agents and cause.writer.has_same_actor(cut.writer)):
+            return False
+        session = cause.writer.agents[0].partition(SUBAGENT)[0]
+        return cut.at >= clipboard.turn_start(self._store, session)
 
     def _is_typed(self, draft: Draft, stored: Stored, back: Sequence[Undone]) -> bool:
         """Are the lines ``back``, which ``stored`` took out, written anew and not brought back?
