@@ -27,7 +27,7 @@ class UnmergedCommit(NamedTuple):
     ``source``: the branch that it is inherited from, None for an own commit.
     ``is_of_base``: that is the remote's side of a local base, or the local side of the remote's main.
     ``dropped_by``: the remote's base, such as ``origin/main``, if that once had it. Otherwise ''.
-    ``is_abandoned``: ``source`` has since dropped or reworded it.
+    ``is_abandoned``: ``source`` has since dropped or reworded it, or was deleted.
     ``is_pushed``: the base is a remote's, and ``source`` has pushed this very change and still has it.
     """
 
@@ -79,7 +79,8 @@ def unmerged(
     pushed: dict[Ref, set[str]] = {}
     if base_ref.startswith(FETCHED):
         for branch in set(sources.values()):
-            pushed[branch] = search.pushed_by(branch, tip, known.mainlines)
+            if branch.commit:
+                pushed[branch] = search.pushed_by(branch, tip, known.mainlines)
     for index, commit in enumerate(commits):
         if remote and commit.id in dropped:
             commits[index] = commit._replace(source=remote, dropped_by=remote.short)
@@ -129,7 +130,7 @@ class _Search:
         for commit in commits:
             if commit.id not in starts.made and commit.identity not in made:
                 self._open.append(commit)
-        self._unmerged_by_tip: dict[str, list[UnmergedCommit]] = {base: []}
+        self._unmerged_by_tip: dict[str, list[UnmergedCommit]] = {base: [], "": []}
         self.held_by = cache(self._held_by)
 
     def sources(self, other_side: Ref | None) -> dict[str, Ref]:

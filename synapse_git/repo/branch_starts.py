@@ -36,7 +36,7 @@ class Start(NamedTuple):
 
 
 class Parent(NamedTuple):
-    """Another branch, as it is now. ``had``: a commit that it had at the `Start`."""
+    """Another branch as it is now, without a commit if it was deleted. ``had``: one that it had at the `Start`."""
 
     ref: Ref
     had: str
@@ -81,7 +81,7 @@ class BranchStarts:
                 yield start
 
     def parents(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
-        """The existing branches on which ``start`` has put this one, the likeliest first.
+        """The branches on which ``start`` has put this one, the likeliest first.
 
         If Git logged no name, these are the branches that then had one of the commits ``oldest``.
         """
@@ -90,7 +90,7 @@ class BranchStarts:
             return self._search(start, oldest)
         found = []
         for name in names:
-            found += self._existing(name)
+            found += self._existing(name) or self._deleted(name)
         return [Parent(ref, start.commit) for ref in found if not self._is_itself(ref)]
 
     def _start_by(self, move: RefMove) -> Start | None:
@@ -159,6 +159,13 @@ class BranchStarts:
             if any(move.message.startswith(renamed) for move in self._origins.log(full)):
                 return [self._lines.refs[full]]
         return [ref for ref in self._lines.refs.values() if self._lines.name_of(ref.name) == name]
+
+    def _deleted(self, name: str) -> list[Ref]:
+        """A stand-in for the branch ``name``, unless that was this branch's pushed copy."""
+        if name.endswith(f"/{self._name}"):
+            return []
+        full = name if name.startswith("refs/") else LOCAL + name
+        return [Ref(full, commit="", committed_at=0.0, leads_to="", upstream="")]
 
     def _is_itself(self, ref: Ref) -> bool:
         """Is ``ref`` this branch or its pushed copy, which may have another name?"""

@@ -41,7 +41,9 @@ def unmerged(box, script, base="refs/heads/main"):
         (f"{_CLONE}; git switch -qc fix; git pull -q --rebase origin feature", "origin/feature"),
         ("git branch backup; git push -q origin feature feature:copy", None),
         ("git branch backup; git reset -q --hard main; git reset -q --hard backup", None),
-        ("git branch sibling; git switch -qc fix; git branch -qD feature", None),
+        ("git branch sibling; git switch -qc fix; git branch -qD feature", "feature"),
+        ("git worktree add -q ../w; git switch -q main; git branch -qD feature; cd ../w", "feature"),
+        (f"{_CLONE}; git switch -q feature; git branch -qrD origin/feature", None),
         ("git switch -qc fix; git branch -f feature main", "feature"),
         ("git branch fix; git commit -q --amend -m whole; git switch -q fix", "feature"),
         ("git branch fix; git rebase -q --onto main HEAD feature; git switch -q fix", "feature"),
@@ -78,6 +80,7 @@ def test_a_commit_counts_as_dropped_unless_it_was_made_on_the_branch(box, script
     ("script", "is_pushed"),
     [
         ("true", False),
+        ("git switch -q fix; git branch -qD feature", False),
         ("git push -q origin fix", False),
         ("git push -q origin feature", True),
         ("git push -qu origin feature:other-name", True),
