@@ -15,6 +15,7 @@ from synapse_hub.guard.shell.model.effects import (
     Configures,
     Discards,
     ForcePushes,
+    ForgetsMerge,
     Keeps,
     MovesBranch,
     PrunesWorktrees,
@@ -62,7 +63,7 @@ def _is_foreseeable(step: Step) -> bool:
             case Stages(specs) | Unstages(specs) | Discards(specs):
                 known = bool(step.directory) and bool(specs) and all(specs)
             case _:
-                known = isinstance(effect, (Removes, Commits, *_BESIDE_THE_POINT))
+                known = isinstance(effect, (Removes, Commits, ForgetsMerge, *_BESIDE_THE_POINT))
         if not known:
             return False
     return True

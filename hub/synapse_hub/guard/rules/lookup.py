@@ -24,6 +24,7 @@ from synapse_hub.guard.shell.model.effects import (
     Discards,
     Effect,
     ForcePushes,
+    ForgetsMerge,
     GivesUp,
     InCheckout,
     Keeps,
@@ -113,6 +114,8 @@ def _in_checkout(  # noqa: C901 - one case for each effect
             yield from file_lookups.cleaned(scene, here, directory, effect)
         case Stages() | Unstages():
             yield from commit_lookups.restaged(scene, here, directory, effect)
+        case ForgetsMerge():
+            yield from git_dir_lookups.open_merge(scene, here)
         case GivesUp():
             yield from _given_up(scene, here, effect)
         case MovesHead():

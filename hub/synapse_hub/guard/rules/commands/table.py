@@ -23,6 +23,7 @@ from synapse_hub.guard.shell.model.effects import (
     Effect,
     EndsPullRequest,
     ForcePushes,
+    ForgetsMerge,
     GivesUp,
     IfConfigured,
     IfPath,
@@ -98,7 +99,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [""]
         case Writes() | Unknown() | Stages() | Unstages() | Commits() | Requires() | Keeps() | Configures():
             return []
-        case MovesHead() | Rewinds() | Rewrites() | Replays() | Merges():
+        case MovesHead() | Rewinds() | Rewrites() | Replays() | Merges() | ForgetsMerge():
             return []
         case Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
             return []

@@ -83,7 +83,7 @@ def operation(scene: Scene, here: Checkout, *, gives_up: bool = False) -> Iterat
 
 
 def open_merge(scene: Scene, here: Checkout) -> Iterator[Operation]:
-    """The merge, pick or revert that waits for its commit. A stash or a checkout silently ends it."""
+    """The merge, pick or revert that waits for its commit. A stash, reset or checkout silently ends it."""
     for key, name in open_merges(here.git_dir).items():
         if not _ends_earlier(scene, here, name):
             yield Operation(name, scene.maker(here, "rebase", key))

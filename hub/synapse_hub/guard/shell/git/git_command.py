@@ -18,6 +18,7 @@ from synapse_hub.guard.shell.model.effects import (
     Discards,
     Effect,
     ForcePushes,
+    ForgetsMerge,
     GivesUp,
     IfConfigured,
     IfPath,
@@ -152,13 +153,16 @@ def _reset(words: GitWords) -> Effects:
             yield Discards(submodules=words.submodules())
         elif words.has("merge"):
             yield GivesUp("staged")
+        if not words.has("merge"):  # that is an abort, which is judged by what it discards
+            yield ForgetsMerge()
         yield from rewinds
     elif words.separated and words.pathspecs(words.before_separator):
         yield Unstages(words.pathspecs(words.before_separator))
     elif not target:
         yield Unstages()
+        yield ForgetsMerge()
     else:
-        as_revision = (Unstages(words.pathspecs(1)),) if words.pathspecs(1) else (Unstages(), *rewinds)
+        as_revision = (Unstages(words.pathspecs(1)),) if words.pathspecs(1) else (Unstages(), ForgetsMerge(), *rewinds)
         yield IfPath(target, (Unstages(words.pathspecs()),), as_revision)
 
 
@@ -333,6 +337,8 @@ def _switch(words: GitWords) -> Effects:
         yield MovesHead("switch", merges=merges)
     elif start and start not in _HERE:
         yield MovesHead("switch", start, merges=merges)
+    else:
+        yield ForgetsMerge()
 
 
 def _symbolic_ref(words: GitWords) -> Effects:
@@ -353,6 +359,7 @@ def _in_progress(words: GitWords) -> Effects:
         yield Requires("operation")
     elif words.has("quit"):
         yield GivesUp("nothing")
+        yield ForgetsMerge()
 
 
 def _autostash(words: GitWords, key: str, stash: Discards) -> Effects:

@@ -187,6 +187,11 @@ class Merges:
 
 
 @dataclass(frozen=True)
+class ForgetsMerge:
+    """Git silently ends the merge, pick or revert that waits for its commit, if there is one."""
+
+
+@dataclass(frozen=True)
 class GivesUp:
     """An operation in progress ends unfinished. ``resets``: the files that it puts back.
 
@@ -395,6 +400,7 @@ InCheckout: TypeAlias = (
     | Rewrites
     | Replays
     | Merges
+    | ForgetsMerge
     | GivesUp
     | MovesBranch
     | ForcePushes
