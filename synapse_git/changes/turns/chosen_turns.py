@@ -15,6 +15,7 @@ from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
 from synapse_git.history.lines import line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
+from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.file_owners import Owned, Ownership
 from synapse_git.history.storage.records import Entry, FileState
@@ -126,6 +127,7 @@ class TurnWork(Work):
             if is_divided:
                 whole = self._given_to(ownership, _last_to_set_mode(first, writes)).whole
                 return Ownership.of(Owned(lines, whole))
+        own = self._turns_among(write.writer for write in _not_in_head(file, writes)) or own
         if len(own) == 1:
             return self._given_to(ownership, next(iter(own)))
         if not file.mode and not self._is_renamed(file) and writes and writes[-1].writer in own:
@@ -210,6 +212,17 @@ class TurnWork(Work):
             return False
         in_turns = line_owners.with_only(_without_rejected(lines), own.__contains__)
         return in_turns == line_owners.with_only(_without_rejected(recorded), by(self.agent))
+
+
+def _not_in_head(file: FileWork, writes: Sequence[Write]) -> list[Write]:
+    """The writes after the version that HEAD has. The commit of an earlier turn leaves the file changed."""
+    later: list[Write] = []
+    for write in writes:
+        later.append(write)
+        result = write.result
+        if file.base and result and result.mode == file.earlier_mode and has_content(file.base, result.content):
+            later.clear()
+    return later
 
 
 def _without_rejected(lines: Iterable[Line]) -> list[Line]:

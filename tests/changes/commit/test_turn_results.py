@@ -50,6 +50,15 @@ def test_a_deleted_line_stays_out_even_with_force(box, later):
     assert repo.git("show", "HEAD:a.py") == BASE + TOTAL
 
 
+def test_a_committed_turn_is_not_in_the_way_of_a_binary_file(box):
+    repo = after_turns(box, "a\0", "b\0", "c\0")
+    assert commit(box, 1, "--force").code == 0
+    assert "uncommitted ones of turn 2." in commit(box, 3).err
+    assert commit(box, 2, "--force").code == 0
+    last = commit(box, 3)
+    assert "cannot be divided" not in last.err and repo.status() == []
+
+
 def test_a_line_that_was_left_out_does_not_stop_the_next_turn(box):
     token = "TOKEN = 'private'\n"
     repo = after_turns(box, token + TOTAL, token + ROUNDED, ROUNDED.replace("2", "3"))
