@@ -35,3 +35,20 @@ def test_owners_turns_and_copies_are_there_after_the_upgrade(box, tmp_path, rele
     assert notes.read_text() == "by the person\n"
     box.done("synapse-git", "undo", "claude-1", "--turn", "2", "--", "src")
     assert (box.cwd / "src/new.py").read_text() == "first line\n"
+
+
+def test_an_undo_from_before_there_was_a_redo_can_be_redone(box, tmp_path):
+    program = Installation(tmp_path / "program", "65604d2")
+    program.activate(box)
+    box.cwd = box.init()
+    box.done("sh", "-c", "synapse-git install && synapse-git agents install claude --user")
+    agent = SimulatedAgent.started(box, route=InstalledHooks)
+    agent.event("UserPromptSubmit", prompt="write a line")
+    agent.append("src/new.py", "a line")
+    agent.event("Stop")
+    box.done("synapse-git", "undo", "--last")
+    box.stop_hub()
+    program.upgrade()
+
+    assert "write a line" in box.done("synapse-git", "redo")
+    assert "+a line" in box.done("synapse-git", "diff", "claude-1")

@@ -174,10 +174,10 @@ def _describe(asked: Request, refusal: Outcome, request: Request, plan: Outcome)
     extras = []
     if later := sorted(set(plan.turns) - set(refusal.turns)):
         extras.append(reasons.numbered(later))
-    has_more_lines = bool(refusal.changes) and not plan.changes
+    has_more_lines = bool(refusal.changes or asked.lines) and not request.lines
     has_more_files = bool(asked.pathspecs) and set(request.pathspecs) > set(asked.pathspecs)
     if has_more_lines or has_more_files:
-        extras.append("its other changes")
+        extras.append("the turn's other changes" if plan.turns else "the writer's other changes")
     if request.with_doubtful and not asked.with_doubtful:
         extras.append("the changes that may be the user's" if asked.actor else "the changes that may be yours")
     if request.with_corrections and not asked.with_corrections:
@@ -185,7 +185,7 @@ def _describe(asked: Request, refusal: Outcome, request: Request, plan: Outcome)
     if not extras:
         question = "Take it out as an uncommitted change?"
         return Way(request, question, "To take out what is committed, as an uncommitted change", plan)
-    action = f"it together with {' and '.join(extras)}, in {_files(plan)}"
+    action = f"it together with {_joined(extras)}, in {_files(plan)}"
     if request.committed and not asked.committed:
         action += ", as an uncommitted change"
     return Way(request, f"Undo {action}?", f"To undo {action}", plan)
@@ -264,6 +264,11 @@ def _left_as(outcome: Outcome, why: str) -> list[Left]:
 
 def _pathspecs(places: Sequence[Left]) -> list[str]:
     return sorted({glob.escape(place.path) for place in places})
+
+
+def _joined(phrases: Sequence[str]) -> str:
+    *others, last = phrases
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _files(plan: Outcome) -> str:

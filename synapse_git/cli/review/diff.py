@@ -59,8 +59,8 @@ def diff(
             paths = (writer, *paths)
             writer = None
         elif not branch:  # a branch may have a number as its name
-            writer, numbers, paths = turn_access.split_operands(context, work, writer, paths)
-            if len(numbers) + bool(turn) > 1:
+            writer, numbers, since, paths = turn_access.split_operands(context, work, writer, paths)
+            if since or len(numbers) + bool(turn) > 1:
                 raise UsageError("diff shows one turn at a time. Give one number")
             turn = numbers[0] if numbers else turn
         turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": turn, "--branch": branch})

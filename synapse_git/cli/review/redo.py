@@ -15,7 +15,7 @@ from synapse_git.changes.undo_key import next_turn, reasons, standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.cli.common import output, pager, work_access
+from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
@@ -27,7 +27,7 @@ from synapse_git.history.storage import turns
 
 
 @command()
-@click.argument("undo_id", metavar="[ID]", required=False, type=text)
+@click.argument("undo_id", metavar="[ID|TURN]", required=False, type=text)
 @click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
 def redo(context: Context, undo_id: str | None, dry_run: bool) -> int:
     """Bring back what `undo` took out.
@@ -35,16 +35,17 @@ def redo(context: Context, undo_id: str | None, dry_run: bool) -> int:
     It reverses the newest undo that still stands. Run it again for the one before. Your edits since then stay. If one
     of them is in the way, no file is changed, and the exit status is 1.
 
-    Once a later turn has changed files, or on another branch, it needs the ID that `undo` has printed, and tells you
-    that. Without ID, an agent reverses only its own undos.
+    Once a later turn has changed files, or on another branch, it needs the ID that `undo` has printed, or the
+    turn's number. Without either, an agent reverses only its own undos.
     """
     _leave_deleted_directory(context)
     options = ["--dry-run"] if dry_run else []
     typed = CommandLine(["redo", *options], directory=context.directory_option)
     with work_access.open_work(context) as work:
+        turn_access.forget_hidden_prompts(context, work)
         undos = [undo for undo in standing_undos.find(work.store) if os.path.lexists(f"{undo.root}/.git")]
         try:
-            undo = _named(undos, undo_id) if undo_id else _newest(context, work, undos, typed)
+            undo = _named(context, undos, undo_id, typed) if undo_id else _newest(context, work, undos, typed)
         except Declined as declined:
             if context.json:
                 output.structure({"id": undo_id, "redone": [], "blocked": [], "refused": True, "detail": str(declined)})
@@ -72,16 +73,21 @@ def _leave_deleted_directory(context: Context) -> None:
         context.directory_option = next(filter(os.path.isdir, repo_paths.upwards(directory)), "/")
 
 
-def _named(undos: Sequence[StandingUndo], undo_id: str) -> StandingUndo:
-    """Raises: Declined."""
+def _named(context: Context, undos: Sequence[StandingUndo], name: str, typed: CommandLine) -> StandingUndo:
+    """The undo with that ID, or the newest one of the turn with that number. Raises: Declined."""
+    actor = work_access.acting_agent(context)
+    by_writer: dict[str, StandingUndo] = {}
     for undo in undos:
-        if undo.id == undo_id:
+        if undo.id == name:
             return undo
-    message = f"Nothing to redo: no undo with the ID {texts.said(undo_id)} stands in this repository."
-    for undo in undos:
-        if undo_id in map(str, undo.turns):
-            raise Declined(f"{message} For turn {undo_id} of {texts.said(undo.writer)}: synapse-git redo {undo.id}")
-    raise Declined(message)
+        if name in map(str, undo.turns) and actor in ("", undo.writer):
+            by_writer.setdefault(undo.writer, undo)
+    if not by_writer:
+        raise Declined(f"Nothing to redo: {texts.said(name)} names no undo that stands in this repository.")
+    if len(by_writer) > 1:
+        commands = [f"  for {texts.said(writer)}: {typed.adding(undo.id)}" for writer, undo in by_writer.items()]
+        raise Declined("\n".join([f"Nothing was redone: turn {name} of several agents is undone.", *commands]))
+    return next(iter(by_writer.values()))
 
 
 def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: CommandLine) -> StandingUndo:
@@ -138,7 +144,13 @@ def _subject(context: Context, work: Work, undo: StandingUndo) -> str:
 
 def _print(context: Context, work: Work, undo: StandingUndo, redone: Redone, *, dry_run: bool) -> None:
     subject = _subject(context, work, undo)
-    files = "\n".join(limited([f"  {repo_paths.show(path)}" for path in redone.paths]))
+    rows = []
+    for path in redone.paths:
+        if dry_run or os.path.lexists(work.tree.full(path)):
+            rows.append(f"  {repo_paths.show(path)}")
+        else:
+            rows.append(f"  {repo_paths.show(path)}: deleted")
+    files = "\n".join(limited(rows))
     if dry_run:
         pager.show(redone.patch, work.tree.root, context.env)
         output.message(f"Would redo {subject}:\n{files}\nThis was a dry run. Nothing was changed.")

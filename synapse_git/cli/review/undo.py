@@ -76,27 +76,30 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
     forward. The agent is told.
 
     \b
-      synapse-git undo                        # the newest turn that is not undone
-      synapse-git undo -p                     # choose among its changes
-      synapse-git undo -- shop.py             # the newest turn in this file, only there
-      synapse-git undo -- shop.py:30          # only the change at this line, or at 30-42
-      synapse-git undo 3                      # turn 3; later turns stay
-      synapse-git undo 3 5 -- src             # turns 3 and 5, only in src
-      synapse-git undo --since 3 --committed  # back to before turn 3, committed or not
-      synapse-git undo claude-2 3             # with several agents: whose turn
-      synapse-git undo claude-1               # all its uncommitted changes
-      synapse-git undo you -- shop.py         # your own uncommitted edits there
-      synapse-git redo                        # bring back what was undone last
-      synapse-git turns                       # the turns' numbers and prompts
-      synapse-git turns -- shop.py:30         # which prompt wrote this line?
-      synapse-git diff 3                      # what did turn 3 change?
-      synapse-git recover                     # files that were deleted or overwritten
+      synapse-git undo                 # the newest turn that is not undone
+      synapse-git undo -p              # choose among its changes
+      synapse-git undo -- shop.py      # the newest turn in this file, only there
+      synapse-git undo -- shop.py:30   # only the change at this line, or at 30-42
+      synapse-git undo 3               # turn 3; later turns stay
+      synapse-git undo 3 5-7           # several turns
+      synapse-git undo 3-              # turn 3 and all later ones
+      synapse-git undo 3- -- src       # the same, only in src
+      synapse-git undo claude-2 3      # with several agents: whose turn
+      synapse-git undo claude-1        # all its uncommitted changes
+      synapse-git undo you -- shop.py  # your own uncommitted edits there
+      synapse-git redo                 # bring back what was undone last
+      synapse-git redo 3               # bring back turn 3
+      synapse-git turns                # the turns' numbers and prompts
+      synapse-git turns -- shop.py:30  # which prompt wrote this line?
+      synapse-git diff 3               # what did turn 3 change?
+      synapse-git recover              # files that were deleted or overwritten
 
-    If the turn is committed, you have corrected its lines, or later turns have built on it, `undo` and `undo 3` show
-    what is at stake, and ask. The other forms, and scripts, get a command that works instead, and exit status 1.
-    No commit is ever changed. An agent may undo only its own changes, and those of an earlier session.
+    If the turn is committed, you have corrected its lines, or later turns have built on it, `undo` shows what is at
+    stake, and asks. In a script, or with --last, --turn or --since, it prints a command that works instead, and exits
+    with 1. No commit is ever changed. An agent may undo only its own changes, and those of an earlier session.
     """
     with work_access.open_work(context) as work:
+        turn_access.forget_hidden_prompts(context, work)
         wish = _read(context, work, writer, paths, options)
         try:
             return _carry_out(context, work, wish)
@@ -113,13 +116,13 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
 
 def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str], options: dict[str, Any]) -> _Wish:
     """Raises: UsageError."""
-    writer, short_numbers, paths = turn_access.split_operands(context, work, writer, paths)
+    writer, short_numbers, short_since, paths = turn_access.split_operands(context, work, writer, paths)
     numbers = sorted({*short_numbers, *options.pop("turn")})
-    since, is_step = options.pop("since") or 0, options.pop("step")
+    since, is_step = options.pop("since"), options.pop("step")
     turn_access.check_choice(
-        writer, {"--last": options["last"], "--turn": numbers, "--since": since, "--step": is_step}
+        writer, {"--last": options["last"], "--turn": numbers, "--since": since, "--step": is_step, "N-": short_since}
     )
-    request = Request(writer or "", work_access.acting_agent(context), since=since, **options)
+    request = Request(writer or "", work_access.acting_agent(context), since=since or short_since, **options)
     request = request._replace(turn=numbers[0]) if len(numbers) == 1 else request._replace(turns=numbers)
     is_step = is_step or not (writer or request.is_of_turns)
     if writer:
@@ -130,7 +133,7 @@ def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str]
     if not writer and not is_step:
         request = request._replace(writer=turn_access.implied_agent(context, work))
         _check_own_session(context, work, request, paths)
-    return _Wish(request, paths, is_step, asks=is_step or bool(short_numbers or request.turns))
+    return _Wish(request, paths, is_step, asks=is_step or bool(short_numbers or short_since or request.turns))
 
 
 def _carry_out(context: Context, work: Work, wish: _Wish) -> int:
@@ -289,11 +292,13 @@ def _with_chosen_changes(call: UndoCall, request: Request, *, with_commits: bool
 def _print(context: Context, target: _Target, answer: UndoAnswer) -> None:
     """For a dry run, standard output has only the patch."""
     work, outcome = target.work, answer.outcome
-    if context.json:
-        places = target.other_repositories.document() | work_access.worktree_document(context, work)
-        output.structure(answer.document | places)
-        return
     report, advice = UndoReport(context, work, target.request, outcome), UndoAdvice(context, work, target.request)
+    if context.json:
+        document = answer.document | target.other_repositories.document() | work_access.worktree_document(context, work)
+        if outcome.turns and not (outcome.left or ways_on.changed_paths(outcome)):
+            document["detail"] = "\n".join(report.why_nothing())
+        output.structure(document)
+        return
     commands = []
     if outcome.left:
         commands = advice.after(outcome)

@@ -71,7 +71,7 @@ def _choose_way(call: UndoCall, report: UndoReport, found: WaysOn) -> Request:
     if way is None:
         answer = "a" if confirmation.confirm(f"Ask {agent} to take it out?") else ""
     elif found.comment:
-        answer = confirmation.choose(f"{way.question} Or ask {agent} to take it out (a)?", ("yes", "ask"))
+        answer = confirmation.choose(f"{way.question}\nOr type a to ask {agent} to take it out.", ("yes", "ask"))
     else:
         answer = confirmation.choose(way.question, ("yes",))
     if answer == "a":
@@ -87,7 +87,7 @@ def _choose_way(call: UndoCall, report: UndoReport, found: WaysOn) -> Request:
 def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
     plan = report.outcome
     subject = report.subject[0].upper() + report.subject[1:]
-    if plan.refused:
+    if plan.refused and any(place.why != "committed" for place in plan.left):
         lines = [f"{subject} cannot be undone alone:", *report.places(plan.left)]
     else:
         committed = sorted({place.path for place in plan.left if place.why == "committed"})
@@ -102,6 +102,8 @@ def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
         return
     if later := [turn for turn in report._replace(outcome=way.plan).turns if turn.number not in plan.turns]:
         output.message(f"It would take {reasons.all_quoted(later, way.request.writer)} along.")
+    if deleted := [file.path for file in (way.plan.preview or way.plan).done if file.result == "deleted"]:
+        output.message(f"It would delete {output.listed(deleted)}.")
     if way.request.with_corrections:
         output.message("`synapse-git redo` would give your corrections back.")
     _mention_guesses(way.request, way.plan)

@@ -38,9 +38,9 @@ class UndoReport(NamedTuple):
         elif self._done:
             report = [*self._undone(), *self._left_beside_undone()]
         elif outcome.left:
-            report = [f"Not undone, of {self.subject}:", *self.places(outcome.left)]
+            report = [f"Not undone: {self.subject}.", *self.places(outcome.left)]
         else:
-            report = self._nothing()
+            report = self.why_nothing()
         report += [*self.kept_versions(), *advice, *self._warnings()]
         if outcome.preview:
             report.append("This was a dry run. Nothing was changed.")
@@ -97,7 +97,7 @@ class UndoReport(NamedTuple):
             return []
         return ["Would leave:" if self.outcome.preview else "Not undone:", *self.places(untouched)]
 
-    def _nothing(self) -> list[str]:
+    def why_nothing(self) -> list[str]:
         request = self.request
         if not self.outcome.turns:
             return [f"Nothing to undo: no uncommitted changes by {work_access.called(self.context, request.writer)}."]

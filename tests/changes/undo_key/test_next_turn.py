@@ -95,6 +95,8 @@ def test_a_bad_number_or_place_changes_nothing(talk):
         "4",
         "9" * 30,
         "1 7",
+        "3-1",
+        "1 3-",
         "2 --last",
         "-- a:0",
         "-- a:31",

@@ -69,3 +69,20 @@ def test_several_turns_are_one_undo_and_can_go_again_after_a_merged_redo(talk):
     talk.press("redo")
     assert "turns 1 and 3" in talk.press("undo", "1", "3")
     assert talk.changed() == ["MINE", "TWO"]
+
+
+def test_the_question_says_if_more_than_the_named_line_has_to_go(talk):
+    talk.turn("module", r"printf 'def total():\n    tax = 10\n    return tax\n' >cart.py")
+    talk.save("cart.py", "    tax = 10", "    tax = 19")
+    shown = talk.answering("n", "undo", "--", "cart.py:2")
+    assert "It would delete cart.py" in shown and "the turn's other changes and your corrections" in shown
+
+
+def test_ranges_of_turns_ask_too_and_a_turn_comes_back_by_its_number(talk):
+    talk.three_turns()
+    talk.press("undo", "1-2")
+    assert talk.changed() == ["THREE"]
+    talk.press("redo", "2")
+    talk.by_hand("git commit -qam work; git config synapse.guard.showTask false")
+    assert "wish" not in talk.answering("y", "undo", "2-")
+    assert talk.changed() == ["ONE"]

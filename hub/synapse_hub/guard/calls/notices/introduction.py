@@ -16,11 +16,11 @@ _KEY = "introduction"
 _MAX_SESSIONS = 3
 # Every session pays for these words, so they stay below 70. No line can be pasted: none is advice to act now.
 _COMMANDS = (
-    "synapse-git: You are {agent}. The `synapse-git` command knows who changed which line here. "
+    "synapse-git: You are {agent}. The `synapse-git` command knows who changed which line. "
     "For when the user asks: `diff` shows that; `turns` lists your turns; "
-    "`undo --turn N [--committed] [-- PATH[:LINE]]` takes one back and keeps everything else; "
-    "`recover [PATH]` restores lost edits and files; "
-    "`commit -m TEXT [--turn N] [--no-corrections]` commits only your lines, with the user's edits within them."
+    "`undo [N] [--committed] [-- PATH[:LINE]]` takes back turn N, or the newest remaining; `redo` reverses that; "
+    "`recover [PATH]` restores lost work; "
+    "`commit -m TEXT [--turn N] [--no-corrections]` commits only your lines, with the user's corrections."
 )
 
 

@@ -9,7 +9,7 @@ def test_it_is_short_and_comes_again_only_for_a_new_context(box, repo, claude):
     agent.append("src/a.py")
     (text,) = agent.introductions
     assert len(text.split()) <= 70
-    for word in (agent.name, "turns", "undo --turn", "recover", "commit", "when the user asks"):
+    for word in (agent.name, "turns", "undo", "redo", "recover", "commit", "when the user asks"):
         assert word in text
     box.stop_hub()
     agent.start_session(source="resume")
