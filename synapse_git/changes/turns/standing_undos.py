@@ -42,7 +42,8 @@ def reversals(versions: FileVersions, entries: Iterable[Stored]) -> dict[int, St
 def _may_bring_lines_back(entry: Entry) -> bool:
     if entry.kind is EntryKind.EDIT:
         # Lines that an agent types again are a new turn's. A reset to HEAD brings back those of a committed turn.
-        return not entry.writer.agents or (entry.clean and not entry.rebased)
+        is_reset = entry.clean and bool(entry.after.mode) and not entry.rebased
+        return is_reset or not entry.writer.agents
     return entry.kind is EntryKind.RECOVERY
 
 

@@ -70,6 +70,8 @@ class EarlierWriters:
                 default = frozenset({min(same.owners)})
         if owned.lines is not None:
             owned = owned._replace(lines=self._with_known_writers(owned.lines))
+        if self._cause.reverts_commit and not any(entry.victims for entry in self._entries):
+            return file_owners.settle(owned, default, [])  # the turns have removed nobody's work
         return file_owners.settle(owned, default, draft.returned)
 
     def _with_known_writers(self, lines: Sequence[Line]) -> list[Line]:
@@ -92,6 +94,8 @@ class EarlierWriters:
         since = self._cause.undoes_since
         latest = islice(self._store.entries_of(self._worktree, self._path), _MAX_ENTRIES)
         entries = [stored.entry for stored in takewhile(lambda stored: stored.entry.at >= since, latest)]
+        if self._cause.reverts_commit:  # what the person has discarded, such as an equal undo, is not what comes back
+            entries = [entry for entry in entries if entry.writer.agents]
         return entries[::-1] if since else entries
 
     def _earlier_versions(self) -> Iterator[list[Line]]:
