@@ -110,9 +110,14 @@ def prompted(day: Day, session: Session) -> Session:
 
 def require(day: Day, command: str, flag: str) -> None:
     """Skip the step, and count that, if the release under test lacks the flag. Raises: Impossible."""
-    if flag not in _help(day.project.machines[0], command):
+    if not offers(day, command, flag):
         day.count("skipped", f"the release has no {command} {flag}")
         raise Impossible
+
+
+def offers(day: Day, command: str, flag: str) -> bool:
+    """Does the release under test have the flag?"""
+    return flag in _help(day.project.machines[0], command)
 
 
 @functools.cache

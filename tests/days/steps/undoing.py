@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 from tests.days import marks
@@ -9,7 +10,7 @@ from tests.days.day import Day
 from tests.days.facts import Act, Kind, Turn
 from tests.days.properties import partial_undos, true_parts, true_undos, true_writers
 from tests.days.steps import obeying, sessions
-from tests.days.steps.drawing import Impossible, Theme, one_of, prompted, require, step
+from tests.days.steps.drawing import Impossible, Theme, offers, one_of, prompted, require, step
 
 
 @step(12, Theme.CHECKOUT, basic=False)
@@ -141,22 +142,29 @@ def _by_an_agent(day: Day, turn: Turn) -> Act:
 
 
 def _with_the_keys(day: Day, turn: Turn) -> Act:
-    """Bare ``undo``, then ``redo``, and ``undo`` again. If it cannot tell whose turn is meant, the person names it."""
-    require(day, "undo", "--step")
+    """Bare ``undo``, then ``redo``, and ``undo`` again.
+
+    A release without them gets the long spellings, in as many acts, so that a seed plays the same day with both.
+    """
     machine, root = turn.session.machine, turn.session.root
     is_newest = [other for other in day.facts.listed_turns if other.session.machine is machine][-1] is turn
     is_quiet = not any(session.machine is machine for session in day.facts.open_turns)
     is_present = turn.wrote & marks.find("".join(day.worktree(root).sources.values()))
     if not (is_newest and is_quiet and is_present) or turn.doubtable:
         raise Impossible
-    key = "undo"
-    if "several agents" in day.synapse(machine, root, "undo --dry-run").said:
+    has_keys = offers(day, "undo", "--step")
+    if not has_keys:
+        key = f"undo {turn.agent} --turn {turn.number}"
+    elif "several agents" in machine.run("synapse-git undo --dry-run", root).text:
         key = f"undo {turn.agent} --step"
+    else:
+        key = "undo"
     act = day.synapse(machine, root, key)
     true_undos.check(day, act, turn)
     if not act.paths:
         return act
-    true_undos.check_reversal(day, act, day.synapse(machine, root, "redo"))
+    redo = "redo" if has_keys else re.search(r"Reverse it: synapse-git (.*)", act.said)[1]
+    true_undos.check_reversal(day, act, day.synapse(machine, root, redo))
     again = day.synapse(machine, root, key)
     if paths := act.after.worktrees[root].differences(again.after.worktrees[root]):
         day.fail("an undo after a redo gave other files", ", ".join(sorted(paths)), again.said, paths)
