@@ -27,6 +27,7 @@ from synapse_hub.api import (
     monitoring,
     names,
     overview,
+    recoveries,
     responses,
     session_socket,
     split,
@@ -113,6 +114,7 @@ ROUTES: Rows = (
 HOST_ROUTES: tuple[tuple[str, str, Callable[[Host, Services, Request], Awaitable[Response]]], ...] = (
     ("POST", "/v2/hooks", hooks.ask),
     ("GET", "/v2/history", worktrees.history),
+    ("POST", "/v2/recoveries", recoveries.announce),
     ("GET", "/v2/conflicts", conflicts.predicted),
     ("POST", "/v2/undo", undo.ask),
     ("POST", "/v2/redo", undo.redo),

@@ -56,6 +56,8 @@ def admit(request: Request, common_dir: str, client_pid: int) -> Request:
         return request._replace(body=_worktree(request.body, common_dir))
     if request.method == "POST" and path == "/v2/adopt":
         return request._replace(body=_adoption(request.body, common_dir))
+    if request.method == "POST" and path == "/v2/recoveries":
+        return request._replace(body=json.dumps(_with_own_root(request.body, common_dir)).encode())
     if request.method == "POST" and path in _POSTS:
         return request._replace(body=_with_outer_task(request.body, client_pid))
     raise Forbidden(f"{path} cannot be used from a sandbox. {texts.OUTSIDE_SANDBOX}")

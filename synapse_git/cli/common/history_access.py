@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
@@ -12,12 +13,13 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.history import opening
+from synapse_git.history import opening, sandboxed_recovery
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recovery.readable_archive import ReadableArchive
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout
 
 
@@ -52,7 +54,8 @@ class OpenHistories(ExitStack):
             store.close()
         else:
             access = ReadAccess(self._context.env, common_dir)
-            archive: Archive = ReadableArchive(self.enter_context(closing(store)), common_dir, access)
+            announce = None if store.writable else partial(self._announce_to_hub, root)
+            archive: Archive = ReadableArchive(self.enter_context(closing(store)), common_dir, access, announce)
             self._open[root] = archive, opening.bring_up_to_date(self._context, archive, root, output.message)
         archive, recording = self._open[root]
         # A worktree inside this one may be gone.
@@ -64,9 +67,17 @@ class OpenHistories(ExitStack):
         """Record what the command has written. Raises: CheckoutError."""
         for root, (archive, _) in self._open.items():
             opening.bring_up_to_date(self._context, archive, root, output.message)
-        for archive, _ in self._open.values():
-            with suppress(CheckoutError):
-                pending_recoveries.withdraw(archive.store)
+        for root, (archive, recording) in self._open.items():
+            if archive.store.writable:
+                with suppress(CheckoutError):
+                    pending_recoveries.withdraw(archive.store)
+            elif recording:
+                sandboxed_recovery.withdraw(self._context, root)
+
+    def _announce_to_hub(self, root: str, versions: Sequence[Version]) -> None:
+        _, recording = self._open[root]
+        if recording:
+            sandboxed_recovery.announce(self._context, root, versions)
 
 
 @contextmanager

@@ -36,6 +36,7 @@ _OVERWRITTEN = "the lost lines were overwritten with other content"
 _CHANGED_SINCE = "it has changed since, and the two cannot be merged"
 _HAS_LATER_LOG = "the log beside this database has later changes"
 
+Announce = Callable[[Sequence[Version]], None]
 Progress = Callable[[int, int], None]
 """Is told how many files are done, and of how many."""
 
@@ -97,9 +98,13 @@ class UndoneAgain(CheckoutError):
 
 
 class Archive:
-    """All that is kept of one repository. ``common_dir``: '' if that is gone. Methods may raise `CheckoutError`."""
+    """All that is kept of one repository. ``common_dir``: '' if that is gone. Methods may raise `CheckoutError`.
 
-    def __init__(self, store: Store, common_dir: str) -> None:
+    ``announce``: replaces `pending_recoveries.announce` where the store is read-only.
+    """
+
+    def __init__(self, store: Store, common_dir: str, announce: Announce | None = None) -> None:
+        self._announce_kept = announce or partial(pending_recoveries.announce, store)
         self.store = store
         self.common_dir = common_dir
 
@@ -276,7 +281,7 @@ class Archive:
 
     def _announce(self, chosen: Sequence[Version]) -> None:
         with suppress(HistoryError):  # then the recovery is listed as a removal in its turn
-            pending_recoveries.announce(self.store, [version for version in chosen if version.is_kept])
+            self._announce_kept([version for version in chosen if version.is_kept])
 
     @contextmanager
     def _reversals(self) -> Iterator[Reversals]:

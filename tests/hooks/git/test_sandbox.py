@@ -90,6 +90,7 @@ def test_the_hub_does_nothing_elsewhere_for_a_sandbox(box, repo):
         ("/v2/hooks", _commit_hook(other, GIT_DIR=f"{repo}/.git"), ()),
         ("/v2/hooks", hook_protocol.request("agent-hook", "1", str(repo), ["claude", "Stop"], {}, b"{}"), ()),
         ("/v2/worktrees", json.dumps({"worktree": "wt:" + "0" * 20, "root": str(other)}).encode(), ()),
+        ("/v2/recoveries", json.dumps({"root": str(other)}).encode(), ()),
         ("/v2/web", b"{}", ()),
         ("/v2/team/join", b"{}", ()),
         ("/v2/ping", b"", [("Synapse-Agent", "a\r\nContent-Length: 0")]),

@@ -223,6 +223,13 @@ def test_recover_works_inside_a_sandbox_whose_mount_points_are_no_loss(box, repo
     assert (repo / "src/a.py").read_text() == "by hand\n" and (repo / "notes").read_text() == "by hand too\n"
     assert "the replaced version is saved: synapse-git recover notes --at" in told
     assert claude.heard() == "" and ".bashrc" not in lost(box)
+    saved_at = time.strftime("%Y-%m-%dT%H:%M:%S")
+    until(lambda: time.strftime("%Y-%m-%dT%H:%M:%S") != saved_at)
+    until_files_are_newer(box)
+    box.write("notes", "second thoughts\n")
+    with claude.calling("Bash", command=f"synapse-git recover notes --at {saved_at}"):
+        box.done(*sandbox, "synapse-git", "recover", "notes", "--at", saved_at, env=claude.shell_env)
+    assert "+by hand too" in box.done("synapse-git", "diff", "you")
     assert "outside the sandbox" in box.run(*sandbox, "synapse-git", "recover", "--forget", "notes").err
     box.stop_hub()
     assert "notes" in box.done(*sandbox, "synapse-git", "recover", "--list", "notes")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.storage.blobs import blob_id
@@ -14,12 +15,31 @@ _KIND = "recovery"
 _ENTRIES = "recovered entries"
 
 
+class PendingRecovery(NamedTuple):
+    """The file at the absolute path ``full`` is about to get ``blob``, or to be deleted if that is ''.
+
+    ``entries``: the ids of the changes that this reverses. There are none if it replaces the whole file.
+    """
+
+    full: str
+    blob: str
+    entries: tuple[int, ...]
+
+    @classmethod
+    def of(cls, version: Version) -> PendingRecovery:
+        return cls(version.full, version.copy.blob, tuple(step.id for step in version.steps))
+
+
 def announce(store: Store, versions: Iterable[Version]) -> None:
     """These are about to be written. One with steps reverses the loss that those made."""
+    save(store, map(PendingRecovery.of, versions))
+
+
+def save(store: Store, files: Iterable[PendingRecovery]) -> None:
     with store.transaction():
-        for version in versions:
-            store.put_fact(_KIND, _key(version.full), version.copy.blob.encode())
-            store.put_fact(_ENTRIES, _key(version.full), b" ".join(b"%d" % step.id for step in version.steps))
+        for file in files:
+            store.put_fact(_KIND, _key(file.full), file.blob.encode())
+            store.put_fact(_ENTRIES, _key(file.full), b" ".join(b"%d" % entry for entry in file.entries))
 
 
 def withdraw(store: Store) -> None:

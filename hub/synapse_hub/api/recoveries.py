@@ -1,0 +1,58 @@
+"""The route by which `recover` announces its writes from a sandbox, where it cannot write to the edit history."""
+
+from __future__ import annotations
+
+import os
+
+from starlette.requests import Request
+from starlette.responses import Response
+
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import SynapseError
+from synapse_git.base.repo_paths import WirePath
+from synapse_git.history.recording.losses import pending_recoveries
+from synapse_git.history.recording.losses.pending_recoveries import PendingRecovery
+from synapse_hub.api import requests, responses
+from synapse_hub.api.host import Host
+from synapse_hub.core.commands import Body
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.service.services import Services
+from synapse_hub.threads import in_own_thread
+
+_ENTRY_IDS = range(1 << 63)  # SQLite's
+
+
+class RecoveredFileBody(Body, frozen=True, kw_only=True):
+    path: WirePath
+    blob: str
+    entries: tuple[int, ...] = ()
+
+
+class RecoveriesBody(Body, frozen=True, kw_only=True):
+    root: WirePath
+    files: tuple[RecoveredFileBody, ...] = ()
+
+
+async def announce(host: Host, services: Services, request: Request) -> Response:
+    """``POST /v2/recoveries``: `{}`. Without files, it withdraws all that was announced."""
+    body = await requests.read(request, RecoveriesBody)
+    watched = host.undoing.histories.watching(_decoded(body.root))
+    if watched is None:
+        raise Rejected("INVALID_REQUEST", "root must be the absolute path of a checkout that the hub records")
+    files = []
+    for file in body.files:
+        if not all(entry in _ENTRY_IDS for entry in file.entries):
+            raise Rejected("INVALID_REQUEST", "entries must be ids in the edit history")
+        files.append(PendingRecovery(_decoded(file.path), file.blob, file.entries))
+    try:
+        if files:
+            await in_own_thread(pending_recoveries.save, watched.recorder.store, files)
+        else:
+            await in_own_thread(pending_recoveries.withdraw, watched.recorder.store)
+    except SynapseError as error:
+        raise Rejected("JOURNAL_UNAVAILABLE", str(error)) from error
+    return responses.document({}, services.hub.state.seq, services.hub.now())
+
+
+def _decoded(path: WirePath) -> str:
+    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(path)))
