@@ -23,10 +23,15 @@ _WIDTH = 110
 
 
 class Edit(NamedTuple):
-    """An edit tool replaces ``old`` with ``new`` in the file that both agents work on."""
+    """An agent's edit tool, or a person's editor, replaces ``old`` with ``new``."""
 
     old: str
     new: str
+    path: str = CODE
+
+    def save(self, root: str) -> None:
+        file = Path(root, self.path)
+        file.write_text(file.read_text().replace(self.old, self.new))
 
 
 class Actor(NamedTuple):
@@ -39,9 +44,10 @@ class Actor(NamedTuple):
 
 
 class Scene(NamedTuple):
-    """A shell command, or an ``edit`` with an agent's own tool.
+    """A shell command, or an ``edit``. With a ``prompt``, it is a whole turn of an agent.
 
     ``shows``: print the command's output, or what the agent is told after its edit. ``wait`` is called first.
+    ``heading``: printed before the scene, where it begins a new act.
     """
 
     actor: Actor
@@ -51,6 +57,8 @@ class Scene(NamedTuple):
     shows: bool = False
     must_say: str = ""
     wait: Callable[[], None] | None = None
+    prompt: str = ""
+    heading: str = ""
 
 
 class Story(NamedTuple):
@@ -73,17 +81,24 @@ def play(story: Story, *, quiet: bool) -> list[dict[str, object]]:
             if scene.wait:
                 scene.wait()
             agent = agents.get(scene.actor.session)
-            ended = agent.submit(_act, scene).result() if agent else _act(scene)
+            ended = agent.submit(_act_as_agent, scene).result() if agent else _act_as_person(scene)
             refusal = (ended.said or f"it ended with {ended.status}") if ended.status else ""
             wrong = _what_is_wrong(scene, ended, refusal)
-            typed = f"edits {CODE}: {scene.edit.new}" if scene.edit else f"$ {scene.command}"
             outcome = {"status": ended.status, "said": ended.said, "refusal": refusal, "as_expected": not wrong}
-            played.append({"agent": scene.actor.name, "command": typed, **outcome})
+            played.append({"agent": scene.actor.name, "command": _caption(scene), **outcome})
             if not quiet:
-                _show(scene.actor, typed, wrong or refusal, ended.said if scene.shows else "")
+                _show(scene, wrong or refusal, ended.said if scene.shows else "")
             if wrong:
                 break
     return played
+
+
+def _caption(scene: Scene) -> str:
+    if not scene.edit:
+        return f"$ {scene.command}"
+    if scene.actor.session:
+        return f"edits {scene.edit.path}: {scene.edit.new}"
+    return f"edit {scene.edit.path}: {scene.edit.new}"
 
 
 def _what_is_wrong(scene: Scene, ended: Ended, refusal: str) -> str:
@@ -96,15 +111,25 @@ def _what_is_wrong(scene: Scene, ended: Ended, refusal: str) -> str:
     return ""
 
 
-def _act(scene: Scene) -> Ended:
+def _act_as_person(scene: Scene) -> Ended:
     env, root = scene.actor.machine
-    if session := scene.actor.session:
-        env = {**env, "CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": session}
     if scene.edit:
-        return _edit(session, scene.edit, env, root)
-    if session:
-        return _run(session, scene.command, env, root)
+        scene.edit.save(root)
+        return Ended(0, "")
     return run_program(["sh", "-c", scene.command], env, root)
+
+
+def _act_as_agent(scene: Scene) -> Ended:
+    env, root = scene.actor.machine
+    session = scene.actor.session
+    env = {**env, "CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": session}
+    sender = {"session_id": session, "cwd": root}
+    if scene.prompt:
+        _hook("UserPromptSubmit", {**sender, "prompt": scene.prompt}, env, root)
+    ended = _edit(session, scene.edit, env, root) if scene.edit else _run(session, scene.command, env, root)
+    if scene.prompt:
+        _hook("Stop", sender, env, root)
+    return ended
 
 
 def _run(session: str, command: str, env: Mapping[str, str], root: str) -> Ended:
@@ -120,13 +145,12 @@ def _run(session: str, command: str, env: Mapping[str, str], root: str) -> Ended
 
 def _edit(session: str, edit: Edit, env: Mapping[str, str], root: str) -> Ended:
     """Edit the file as Claude Code does, which asks its hook before and tells it afterwards."""
-    file = Path(f"{root}/{CODE}")
-    given = {"file_path": str(file), "old_string": edit.old, "new_string": edit.new}
+    given = {"file_path": f"{root}/{edit.path}", "old_string": edit.old, "new_string": edit.new}
     call = {"session_id": session, "cwd": root, "tool_name": "Edit", "tool_input": given}
     answer = _hook("PreToolUse", call, env, root)
     if answer.get("permissionDecision") == "deny":
         return Ended(EXIT_REFUSED, answer["permissionDecisionReason"])
-    file.write_text(file.read_text().replace(edit.old, edit.new))
+    edit.save(root)
     return Ended(0, _hook("PostToolUse", call, env, root).get("additionalContext", ""))
 
 
@@ -137,12 +161,20 @@ def _hook(event: str, call: Mapping[str, object], env: Mapping[str, str], root: 
     return dict(json.loads(said.stdout or "{}").get("hookSpecificOutput", {}))
 
 
-def _show(actor: Actor, typed: str, refusal: str, printed: str) -> None:
+def _show(scene: Scene, refusal: str, printed: str) -> None:
     """A scene in colours, which are left out where no terminal is."""
-    click.echo(f"\n{click.style(actor.name, fg=actor.colour, bold=True)} {click.style(typed, bold=True)}")
-    lines = (refusal or printed or "done").splitlines()
-    first, *more = (part for line in lines for part in textwrap.wrap(line, _WIDTH) or [""])
-    click.echo(click.style(f"  {first}", fg="red" if refusal else None))
-    for line in more:
+    if scene.heading:
+        click.echo(f"\n{click.style(scene.heading, underline=True)}")
+    name = click.style(scene.actor.name, fg=scene.actor.colour, bold=True)
+    click.echo()
+    if scene.prompt:
+        click.echo(f'{name} gets your prompt: "{scene.prompt}"')
+    click.echo(f"{name} {click.style(_caption(scene), bold=True)}")
+    lines = []
+    for line in (refusal or printed).splitlines():
+        lines += textwrap.wrap(line, _WIDTH) or [""]
+    if refusal:
+        lines[0] = click.style(lines[0], fg="red")
+    for line in lines:
         click.echo(f"  {line}".rstrip())
     output.flush()
