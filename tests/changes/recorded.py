@@ -89,19 +89,17 @@ class Recorded:
         results = []
 
         def main(_):
-            with self._recorder() as recorder:
+            with open_recorder(self.box.env, self.root) as recorder:
                 results.append(act(recorder))
             return 0
 
         called(main, [], env=self.box.env, cwd=self.root)
         return results[0]
 
-    @contextmanager
-    def _recorder(self):
-        root = os.path.realpath(self.root)
-        git_dir = f"{root}/.git"
-        with (
-            closing(moved_repository.open_store(self.box.env, git_dir, "")) as store,
-            closing(GitObjects(git_dir)) as objects,
-        ):
-            yield Recorder(store, store.worktree(root), WorkingTree(root, git_dir, objects))
+
+@contextmanager
+def open_recorder(env, root):
+    root = os.path.realpath(root)
+    git_dir = f"{root}/.git"
+    with closing(moved_repository.open_store(env, git_dir, "")) as store, closing(GitObjects(git_dir)) as objects:
+        yield Recorder(store, store.worktree(root), WorkingTree(root, git_dir, objects))

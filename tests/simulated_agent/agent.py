@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cached_property
@@ -217,6 +217,13 @@ class SimulatedAgent:
 
     def run(self, command: str, **options: Any) -> Outcome:
         return self.call("Bash", {"command": command}, lambda: self.shell(command), **options)
+
+    def play_turn(self, prompt: str, commands: Iterable[str]) -> None:
+        """The person says yes to each question. A command may fail, but must not be denied."""
+        self.event("UserPromptSubmit", prompt=prompt)
+        for command in commands:
+            assert self.run(command, yes=True, check=False).result is not None, command
+        self.event("Stop")
 
     def run_script(self, body: str) -> Outcome:
         """A command whose effects no parser can see."""

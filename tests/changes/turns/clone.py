@@ -15,22 +15,19 @@ def put(line, mark, path="long"):
 class Clone:
     """On the branch feat, behind main. The person has the line MINE in `long`, and an untracked file."""
 
-    def __init__(self, box, upstream="", line_end="", **agent_options):
+    def __init__(self, box, upstream="", line_end="", start_agent=SimulatedAgent.started, **agent_options):
         self.box, self.root = box, box.cwd
         self.sh(f"seq -f 'line %g{line_end}' 90 >long; git add .; git commit -qm long")
         self.sh(f"git switch -qc feat; {put(30, 'FEATURE')}; git commit -qam feat; git switch -q main")
         self.sh(f"{put(3, 'UPSTREAM')}; {upstream or 'true'}; git commit -qam upstream; git switch -q feat")
         self.sh(f"{put(15, 'MINE')}; echo NOTES >notes")
-        self.agent = SimulatedAgent.started(box, **agent_options)
+        self.agent = start_agent(box, **agent_options)
 
     def sh(self, script):
         return self.box.done("sh", "-ec", script)
 
     def turn(self, *commands):
-        self.agent.event("UserPromptSubmit", prompt="a chore")
-        for command in commands:
-            assert self.agent.run(command, yes=True, check=False).result is not None, command
-        self.agent.event("Stop")
+        self.agent.play_turn("a chore", commands)
 
     def shown(self, *arguments, **given):
         """The marks that a `diff` adds and removes."""

@@ -25,13 +25,13 @@ def test_an_undo_keeps_your_lines_that_one_call_has_popped_and_changed(box, repo
 
 
 @pytest.mark.parametrize("merge", ["merge -q --squash", "merge -q --no-commit", "cherry-pick -n"])
-def test_a_merge_and_an_edit_in_one_call_are_as_two_calls(box, repo, merge):
-    clone = Clone(box)
+def test_a_merge_and_an_edit_in_one_call_are_as_two_calls(box, row_agent, merge):
+    clone = Clone(box, start_agent=row_agent)
     clone.sh("git checkout -q long")
     clone.turn(f"git {merge} main && {put(60, 'AGENT')} && {RENAME}")
     assert clone.in_turn() == ["+AGENT", "+UPSTREAM_RENAMED", "-UPSTREAM"]
     box.done("synapse-git", "undo", "--last")
-    assert box.done("git", "diff") == "" and "UPSTREAM\n" in (repo / "long").read_text()
+    assert box.done("git", "diff") == "" and "UPSTREAM\n" in (box.cwd / "long").read_text()
 
 
 def test_an_undo_keeps_a_colleagues_line_that_one_call_has_squashed_and_moved(box, repo):
@@ -50,8 +50,8 @@ def test_an_undo_keeps_a_colleagues_line_that_one_call_has_squashed_and_moved(bo
         'python3 -c \'open("long", "a").write("AGENT1\\nAGENT2\\n")\'',
     ],
 )
-def test_lines_that_an_old_stash_entry_has_too_are_their_typists(box, repo, write):
-    clone = Clone(box)
+def test_lines_that_an_old_stash_entry_has_too_are_their_typists(box, row_agent, write):
+    clone = Clone(box, start_agent=row_agent)
     clone.sh(f"git checkout -q long; {write}; git stash -q")
     clone.turn(write)
     assert (clone.in_turn(), clone.shown("you")) == (["+AGENT1", "+AGENT2"], ["+NOTES"])

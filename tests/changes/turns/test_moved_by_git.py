@@ -28,10 +28,11 @@ CHORES = {
 }
 
 
-@pytest.mark.parametrize("edits", ["before", "after", "in the same call"])
+# Where one call both commits and edits, a hub records between the two.
+@pytest.mark.parametrize("edits", ["before", "after", pytest.param("in the same call", marks=pytest.mark.needs_hub)])
 @pytest.mark.parametrize("name", CHORES)
-def test_a_turn_has_only_the_agents_lines_and_its_undo_takes_only_those(box, repo, name, edits):
-    clone, edit = Clone(box), put(60, "AGENT")
+def test_a_turn_has_only_the_agents_lines_and_its_undo_takes_only_those(box, row_agent, name, edits):
+    clone, edit = Clone(box, start_agent=row_agent), put(60, "AGENT")
     *first, last = CHORES[name]
     commands = {
         "before": [edit, *first, last],
@@ -40,9 +41,9 @@ def test_a_turn_has_only_the_agents_lines_and_its_undo_takes_only_those(box, rep
     }
     clone.turn(*commands[edits])
     assert (clone.in_turn(), clone.shown("you")) == (["+AGENT"], ["+MINE", "+NOTES"])
-    before = (repo / "long").read_text()
+    before = (box.cwd / "long").read_text()
     box.done("synapse-git", "undo", "--last")
-    assert ((repo / "long").read_text(), (repo / "notes").read_text()) == (
+    assert ((box.cwd / "long").read_text(), (box.cwd / "notes").read_text()) == (
         before.replace("AGENT", "line 60"),
         "NOTES\n",
     )
@@ -89,13 +90,13 @@ def test_the_markers_of_a_pop_that_conflicts_are_in_no_turn(box, repo):
 
 @pytest.mark.parametrize("upstream", ["true", "echo theirs >>src/a.py"])
 @pytest.mark.parametrize("name", ["autostash", "stash and pop"])
-def test_the_undo_of_a_rename_that_was_stashed_never_deletes_the_file(box, repo, name, upstream):
-    clone = Clone(box, upstream=upstream)
+def test_the_undo_of_a_rename_that_was_stashed_never_deletes_the_file(box, row_agent, name, upstream):
+    clone = Clone(box, upstream=upstream, start_agent=row_agent)
     clone.turn("git mv src/a.py src/renamed.py", *CHORES[name])
     undone = box.synapse("undo", "--last")
     assert undone.code == 0 or upstream != "true", undone.text
     expected = "a = 1\n" if upstream == "true" else "a = 1\ntheirs\n"
-    assert (repo / ("src/renamed.py" if undone.code else "src/a.py")).read_text() == expected
+    assert (box.cwd / ("src/renamed.py" if undone.code else "src/a.py")).read_text() == expected
 
 
 def test_removed_lines_stay_the_persons_through_an_autostash_across_a_rename(box, repo):

@@ -17,9 +17,9 @@ CONFLICTS = {
 
 
 @pytest.mark.parametrize("origin", CONFLICTS)
-def test_a_resolved_file_is_left_and_the_rest_is_undone(box, repo, origin):
+def test_a_resolved_file_is_left_and_the_rest_is_undone(box, row_agent, origin):
     first, calls = CONFLICTS[origin]
-    checkout = Watched(box, ("a", "b"), THEIRS, first)
+    checkout = Watched(box, ("a", "b"), THEIRS, first, start_agent=row_agent)
     checkout.turn(*calls, RESOLVE, "git add a", "echo more >>b")
     later = checkout.files()
 
@@ -28,7 +28,7 @@ def test_a_resolved_file_is_left_and_the_rest_is_undone(box, repo, origin):
     assert checkout.differing(later) == ["b"], undo.out
     assert undo.code == 1 and "a: a conflict was resolved here" in undo.out
     [forced] = box.synapse("undo", "--last", "--force", "--json").json()["undone"]
-    assert forced["conflict_markers"] and "<<<<<<<" in (repo / "a").read_text()
+    assert forced["conflict_markers"] and "<<<<<<<" in (box.cwd / "a").read_text()
 
 
 def test_markers_in_a_committed_example_are_no_conflict(box, repo):

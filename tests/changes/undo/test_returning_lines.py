@@ -85,8 +85,8 @@ def test_a_recovered_version_has_its_earlier_writers(box, repo, by_agent):
         ("true", "git reset -q HEAD~ && sed -i.bak s/MINE/MINE2/ long && rm long.bak"),
     ],
 )
-def test_your_lines_stay_yours_when_a_reset_is_joined_with_other_commands(box, repo, earlier, command):
-    clone = Clone(box)
+def test_your_lines_stay_yours_when_a_reset_is_joined_with_other_commands(box, row_agent, earlier, command):
+    clone = Clone(box, start_agent=row_agent)
     clone.turn("git add long notes && git commit -qm wip", earlier)
     before = clone.sh("git show feat:long feat:notes")
     clone.turn(command, "echo AGENT >new")

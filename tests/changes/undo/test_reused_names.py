@@ -25,9 +25,9 @@ TURNS = {
 @pytest.mark.parametrize("form", variants(["--last", "claude-1"], short=["--last"]))
 @pytest.mark.parametrize("in_one_call", variants([False, True], short=[False]))
 @pytest.mark.parametrize("turn", TURNS)
-def test_every_file_gets_its_name_back_and_nothing_is_staged(box, repo, turn, in_one_call, form):
+def test_every_file_gets_its_name_back_and_nothing_is_staged(box, row_agent, turn, in_one_call, form):
     calls = [" && ".join(TURNS[turn])] if in_one_call else TURNS[turn]
-    Watched(box, COMMITTED, YOURS).check_round_trip(calls, [form])
+    Watched(box, COMMITTED, YOURS, start_agent=row_agent).check_round_trip(calls, [form])
 
 
 @pytest.mark.parametrize(
@@ -40,8 +40,8 @@ def test_every_file_gets_its_name_back_and_nothing_is_staged(box, repo, turn, in
         ("aside and back", "a", "a"),
     ],
 )
-def test_your_later_edit_goes_back_with_its_file(box, repo, turn, edited, earlier_name):
-    checkout = Watched(box, COMMITTED)
+def test_your_later_edit_goes_back_with_its_file(box, row_agent, turn, edited, earlier_name):
+    checkout = Watched(box, COMMITTED, start_agent=row_agent)
     expected = checkout.files()
     expected[earlier_name] = expected[earlier_name][0] + "later\n", False
     checkout.turn(*TURNS[turn])

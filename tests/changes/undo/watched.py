@@ -1,4 +1,4 @@
-"""A checkout with a hub and one agent, and snapshots of its files and its index."""
+"""A checkout with one agent, and snapshots of its files and its index."""
 
 import os
 import shlex
@@ -9,14 +9,14 @@ from tests.simulated_agent.agent import SimulatedAgent
 class Watched:
     """Only the paths ``committed`` are in HEAD, with lines of their own. ``earlier_work``: the person's commands."""
 
-    def __init__(self, box, committed, *earlier_work, **agent_options):
+    def __init__(self, box, committed, *earlier_work, start_agent=SimulatedAgent.started, **agent_options):
         self.box, self.root = box, box.cwd
         self.sh("git rm -qr .")
         for path in committed:
             box.write(path, "".join(f"{path} {number}\n" for number in range(1, 9)))
         self.sh("git add .; git commit -qm files")
         self.sh("\n".join(earlier_work))
-        self.agent = SimulatedAgent.started(box, **agent_options)
+        self.agent = start_agent(box, **agent_options)
         self.by_hand("true")
 
     def sh(self, script):
@@ -24,13 +24,10 @@ class Watched:
 
     def by_hand(self, script):
         self.sh(script)
-        self.box.done("synapse-git", "diff")  # has the hub record it
+        self.box.done("synapse-git", "diff")  # records it
 
     def turn(self, *calls):
-        self.agent.event("UserPromptSubmit", prompt="Tidy up")
-        for call in calls:
-            assert self.agent.run(call, yes=True, check=False).result is not None, call
-        self.agent.event("Stop")
+        self.agent.play_turn("Tidy up", calls)
 
     def files(self):
         found = {}
