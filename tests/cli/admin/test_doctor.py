@@ -179,11 +179,17 @@ def test_the_demo_shows_a_refusal_and_cleans_up(box: Box) -> None:
     """Every command and its outcome; the user's own state is not touched, nothing is left running."""
     ended = box.synapse("demo")
     assert ended.code == 0, ended.text
-    edits = ["claude-1 edits src/login.py", "claude-2 edits src/login.py", "Others work in this checkout"]
-    places = [ended.out.index(text) for text in (*edits, "claude-2 $ git commit", "SCOPE_CONFLICT", "$ git log")]
+    story = [
+        "$ synapse-git undo\n",
+        "def login(user): ...\n  def logout(user, everywhere)",
+        "$ synapse-git redo\n",
+        "def login(user, remember): ...\n  def logout(user, everywhere)",
+        "claimed docs/guide.md",
+        "SCOPE_CONFLICT",
+        "-def login(user): ...\n  +def login(user, remember): ...\n\n",
+    ]
+    places = [ended.out.index(text) for text in story]
     assert places == sorted(places)
-    assert "# Remember the user\n  -def login(user): ...\n  +def login(user, remember=False): ...\n  # Log" in ended.out
-    assert "# you\n   docs/guide.md" in ended.out
     assert "shop" not in box.synapse("status", "--all").out
     assert list(Path(box.env["TMPDIR"]).iterdir()) == []
 
