@@ -57,8 +57,13 @@ class Program(click.Group):
             ctx.fail(f"there is no command {cmd_name!r}." + (f" Did you mean: synapse-git {near[0]}" if near else ""))
         return None
 
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands before the options. click has them the other way round."""
+        self.format_commands(ctx, formatter)
+        click.Command.format_options(self, ctx, formatter)
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002 - click's
-        for title, section in [*SECTIONS.items()][: catalog.EVERY_DAY]:
+        for title, section in [*SECTIONS.items()][: catalog.IN_SHORT_HELP]:
             rows = [(name.ljust(_NAME_WIDTH), listing.summary) for name, listing in section.items()]
             with formatter.section(title):
                 formatter.write_dl(rows)
@@ -87,13 +92,12 @@ class Program(click.Group):
 @click.version_option(__version__, message="synapse-git %(version)s")
 @click.pass_context
 def program(ctx: click.Context) -> int:
-    """A guard for coding agents that share a Git repository.
+    """A safety net for coding agents in a Git repository.
 
     \b
       synapse-git setup  # once, for all your repositories and coding agents
 
-    Then start your agents as usual. The guard records who wrote each line, and stops agents from discarding or
-    committing others' work. With no command, this runs `status`.
+    Then start your agents as usual. A turn is what an agent does for one prompt. With no command, this runs `status`.
     """
     if ctx.invoked_subcommand:
         return 0

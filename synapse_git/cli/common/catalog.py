@@ -13,6 +13,23 @@ class Listing(NamedTuple):
 
 
 SECTIONS = {
+    "Every day": {
+        "status": Listing("status.command", "Show what needs you, and the agents' work in each worktree."),
+        "turns": Listing("review.turns", "List agents' turns: each prompt and what it changed."),
+        "diff": Listing("review.diff", "Show uncommitted changes, grouped by writer."),
+        "undo": Listing("review.undo", "Take back an agent's last turn, and keep your own edits."),
+        "redo": Listing("review.redo", "Bring back what `undo` took out."),
+        "recover": Listing("review.recover", "Restore lost uncommitted work."),
+    },
+    "Review and commit": {
+        "web": Listing("status.web", "Review and undo the agents' turns in your browser."),
+        "comment": Listing("review.comment", "Send a comment on a line to the agent that wrote it."),
+        "seen": Listing("review.seen", "Mark finished turns and warnings as seen."),
+        "log": Listing("log.command", "Show recent activity in this repository."),
+        "commit": Listing("review.commit", "Commit one writer's changes, and leave the rest uncommitted."),
+        "adopt": Listing("review.adopt", "Reassign uncommitted lines to yourself or another writer."),
+        "allow": Listing("review.allow", "Approve an agent's blocked command, once."),
+    },
     "Set up": {
         "setup": Listing("admin.setup", "Protect every repository in which your coding agents work."),
         "install": Listing("admin.install", "Set up the Git hooks of this repository."),
@@ -24,23 +41,6 @@ SECTIONS = {
         "claim": Listing("claims.take", "Claim files or directories before you edit them."),
         "release": Listing("claims.manage", "Release your claims."),
         "team": Listing("admin.team", "Hear of conflicts with your colleagues' work, and share claims."),
-    },
-    "Review": {
-        "status": Listing("status.command", "Show what needs you, and the agents' work in each worktree."),
-        "diff": Listing("review.diff", "Show uncommitted changes, grouped by writer."),
-        "turns": Listing("review.turns", "List agents' turns: each prompt and what it changed."),
-        "seen": Listing("review.seen", "Mark finished turns and warnings as seen."),
-        "log": Listing("log.command", "Show recent activity in this repository."),
-        "web": Listing("status.web", "Review and undo the agents' turns in your browser."),
-    },
-    "Keep or undo": {
-        "comment": Listing("review.comment", "Send a comment on a line to the agent that wrote it."),
-        "commit": Listing("review.commit", "Commit one writer's changes, and leave the rest uncommitted."),
-        "undo": Listing("review.undo", "Take back an agent's last turn, and keep your own edits."),
-        "redo": Listing("review.redo", "Bring back what `undo` took out."),
-        "recover": Listing("review.recover", "Restore lost uncommitted work."),
-        "adopt": Listing("review.adopt", "Reassign uncommitted lines to yourself or another writer."),
-        "allow": Listing("review.allow", "Approve an agent's blocked command, once."),
     },
     "Test and branch": {
         "new": Listing("worktrees.new", "Start a branch in a worktree of its own, ready to run."),
@@ -82,8 +82,8 @@ SECTIONS = {
         "help": Listing("app", "Explain a command, or list all of them."),
     },
 }
-"""What `help --all` lists, in its order; `help` lists the first `EVERY_DAY` sections."""
-EVERY_DAY = 5
+"""What `help --all` lists, in its order; `help` lists the first `IN_SHORT_HELP` sections."""
+IN_SHORT_HELP = 5
 
 HIDDEN = {
     "show": Listing("status.task"),
