@@ -6,7 +6,7 @@ import { button, counts, find, make } from "./dom.js";
 import { count, visible } from "./words.js";
 
 function drawStakes(stakes) {
-	const rows = stakes.map(([place, text]) => make("div", {}, make("span", {}, place), make("code", {}, visible(text.trim()))));
+	const rows = stakes.map(([place, text]) => make("div", {}, make("span", {}, place), make("code", {}, visible(text))));
 	return make("div", { class: "stakes" }, rows);
 }
 

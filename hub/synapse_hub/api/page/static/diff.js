@@ -63,25 +63,28 @@ function drawFile(file) {
 }
 
 /** All that `drawFile` needs, so that `fill` can tell whether it has changed. */
-function describe(file, diff, target) {
+function describe(file, diff, target, isTurnUndone) {
 	const undos = diff.undos.filter((standing) => standing.paths.some((path) => hasPath(file, path)));
 	// A redo is all or nothing, so the file offers only one that changes no other.
 	const isOwn = undos[0]?.paths.every((path) => hasPath(file, path));
 	const isStillRenamed = file.paths.length > 1 && !undos.some((standing) => hasPath(standing, file.paths[1]));
+	// What a later turn has written at the same place does not bring an undone one back.
+	const hunks = isTurnUndone && undos.length ? file.hunks.map((hunk) => ({ ...hunk, state: "gone" })) : file.hunks;
 	return {
 		...file,
+		hunks,
 		lines: linesOf(file, diff),
 		isFolded: isFolded(file),
 		hasUndo: undos.length > 0,
-		isUndone: undos.length > 0 && !isStillRenamed && file.hunks.every((hunk) => hunk.state === "gone"),
+		isUndone: undos.length > 0 && !isStillRenamed && hunks.every((hunk) => hunk.state === "gone"),
 		redo: isOwn && undos[0].id,
 		target: target && { ...target, path: file.paths[0], version: file.version },
 	};
 }
 
 /** `target`: names the diff in an action, or null if there are none. */
-export function drawFiles(files, diff, target) {
+export function drawFiles(files, diff, target, isTurnUndone) {
 	shownFiles = files;
-	fill(find("diff"), files.map((file) => [foldKey(file), describe(file, diff, target)]), drawFile);
+	fill(find("diff"), files.map((file) => [foldKey(file), describe(file, diff, target, isTurnUndone)]), drawFile);
 	find("fold").textContent = files.every(isFolded) ? "Unfold all" : "Fold all";
 }

@@ -95,7 +95,7 @@ function drawChanges(view, place, agent, part, diff) {
 	fill(find("summary"), summary ? [["summary", summary]] : [], drawSummary);
 	find("tools").hidden = files.length < 2;
 	fillSelect(find("files"), [["", `All ${count(files.length, "file")}`], ...files.map((file) => [file.name, file.name])], selected?.name || "");
-	drawFiles(selected ? [selected] : files, diff, target);
+	drawFiles(selected ? [selected] : files, diff, target, part?.undone === "undone");
 	const commands = commandsFor(place, agent, part, selected).filter(([label]) => !(acts && COMMANDS_WITH_BUTTONS.includes(label)));
 	fill(find("commands"), commands.map((command) => [command[0], command]), drawCommand);
 }
