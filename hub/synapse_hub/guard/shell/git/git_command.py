@@ -162,7 +162,9 @@ def _reset(words: GitWords) -> Effects:
         yield Unstages()
         yield ForgetsMerge()
     else:
-        as_revision = (Unstages(words.pathspecs(1)),) if words.pathspecs(1) else (Unstages(), ForgetsMerge(), *rewinds)
+        as_revision: tuple[Effect, ...] = (Unstages(), ForgetsMerge(), *rewinds)
+        if words.pathspecs(1):
+            as_revision = (Unstages(words.pathspecs(1)),)
         yield IfPath(target, (Unstages(words.pathspecs()),), as_revision)
 
 
