@@ -10,6 +10,7 @@ import pytest
 from tests.changes.undo.test_random_moves import COMMITTED, EARLIER_WORK, Player
 from tests.changes.undo.watched import Watched
 from tests.faults.scale import times
+from tests.simulated_agent.routes import OwnProcess
 
 # Few values, so that a file often returns to a version which it has had.
 SAME_LINE = [f"echo value {value} >setting" for value in range(3)]
@@ -19,7 +20,8 @@ SAME_LINE = [f"echo value {value} >setting" for value in range(3)]
 def test_the_keys_move_through_the_snapshots(box, repo, seed):
     choose = random.Random(seed)
     commits = seed % 2
-    checkout = Watched(box, COMMITTED, *choose.sample(EARLIER_WORK, choose.choice((0, 3))))
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    checkout = Watched(box, COMMITTED, *choose.sample(EARLIER_WORK, choose.choice((0, 3))), route=OwnProcess)
     snapshots, position = [checkout.files()], 0
     numbers = iter(range(1000))
     for action in ["turn"] * 4 + choose.choices(("undo", "redo", "turn"), (6, 4, 1), k=16):
