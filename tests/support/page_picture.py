@@ -32,7 +32,7 @@ def work(box, agent):
 
 def draw(box, chromium):
     with chromium.opened(link(box)) as page:
-        page.resize(1280, 730, scale=1.5)
+        page.resize(1280, 712, scale=1.5)
         page.click("line 14 of shop/cart.py")
         page.wait_for("partly undone")
         page.wait_for("you undid")

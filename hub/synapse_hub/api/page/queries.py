@@ -40,6 +40,8 @@ async def answer(services: Services, grant: Grant | None, name: str, asked: Mapp
             document = Turns(await in_own_thread(review.turns_of, os.environ, location.root, writer, limit))
     except (SynapseError, Rejected) as error:
         document = replace(document, problem=texts.said(error, most=None))
+    if isinstance(document, Diff) and asked.get("colours") != "no":
+        document = replace(document, colours=await in_own_thread(syntax_colours.find, document.patch))
     return JSONResponse(msgspec.to_builtins(document))
 
 
@@ -53,7 +55,7 @@ async def _diff(services: Services, shown: Shown) -> Diff:
                 diff = shown_changes.with_files(diff, shown.root)
     else:
         diff = await in_own_thread(shown_changes.read, os.environ, shown)
-    return replace(diff, colours=await in_own_thread(syntax_colours.find, diff.patch))
+    return diff
 
 
 async def _rights(services: Services, grant: Grant | None) -> dict[str, object]:

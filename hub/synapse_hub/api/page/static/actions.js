@@ -3,6 +3,7 @@
 import { ask } from "./dialog.js";
 import { button, find, make } from "./dom.js";
 import { loadedDiff, loadedTurns, post } from "./hub.js";
+import { redraw } from "./selection.js";
 
 export const undo = (target) => act("undo", target);
 export const redo = (id) => act("redo", { id });
@@ -26,11 +27,13 @@ async function act(action, body) {
 		let reply = await post(action, body);
 		while (reply.result === "question" && await ask(reply)) reply = await post(action, { ...body, yes: reply.yes });
 		if (reply.result === "refused") await ask(reply);
-		await loadedDiff.reload();
-		loadedTurns.reload();
+		await loadedDiff.reload({ colours: "no" }); // they take longer than the diff, and follow
 		if (reply.result === "done" || reply.result === "stale") showResult(reply);
 	} finally {
 		state.remove("busy");
+		loadedDiff.outdate();
+		loadedTurns.outdate();
+		redraw();
 	}
 }
 

@@ -4,6 +4,9 @@ import { make } from "./dom.js";
 import { visible } from "./words.js";
 
 const KINDS = { "+": "added", "-": "removed", " ": "same", "@": "gap" };
+const MAX_KNOWN_LINES = 50000;
+// By file and text. A diff that comes without colours keeps those that its lines had.
+const knownColours = new Map();
 
 /** The `letters` from `start` to `end`, in their syntax colours. */
 function coloured(letters, start, end, colours) {
@@ -33,7 +36,12 @@ function marked(text, words = [], colours = []) {
 
 /** The lines of one of the files of `diff`, as `drawLine` takes them. */
 export function linesOf(file, diff) {
-	return file.lines.map(([sign, number, text, row]) => ({ sign, number, text, words: diff.words[row], colours: diff.colours[row] }));
+	if (knownColours.size > MAX_KNOWN_LINES) knownColours.clear();
+	return file.lines.map(([sign, number, text, row]) => {
+		const key = `${file.name}\n${text}`;
+		if (row in diff.colours) knownColours.set(key, diff.colours[row]);
+		return { sign, number, text, words: diff.words[row], colours: sign === "@" ? [] : knownColours.get(key) };
+	});
 }
 
 export function drawLine({ sign, number, text, words, colours }) {

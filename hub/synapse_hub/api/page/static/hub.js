@@ -20,7 +20,9 @@ class Resource {
 	get(subject, stamp, options = {}) {
 		const isOther = JSON.stringify(subject) !== this.#subject;
 		if (isOther) this.#answer = undefined;
-		if (isOther || (stamp !== this.#stamp && !this.#request)) {
+		// During an action the hub has better things to do, and all is asked for again after it.
+		const mayAsk = !this.#request && !document.body.classList.contains("busy");
+		if (isOther || (stamp !== this.#stamp && mayAsk)) {
 			this.#subject = JSON.stringify(subject);
 			this.#query = new URLSearchParams({ ...subject, ...options });
 			this.#stamp = stamp;
@@ -29,8 +31,12 @@ class Resource {
 		return this.#answer;
 	}
 
-	async reload() {
-		const request = this.#request = read(`${this.#name}?${this.#query}`);
+	outdate() {
+		this.#stamp = null;
+	}
+
+	async reload(options = {}) {
+		const request = this.#request = read(`${this.#name}?${this.#query}&${new URLSearchParams(options)}`);
 		const answer = await request;
 		if (request !== this.#request) return; // a later one has replaced it
 		this.#request = null;
