@@ -34,12 +34,12 @@ def adopt(context: Context, writer: str, paths: tuple[str, ...], to: str | None)
 
     Use it when `diff` shows the wrong writer, or to take over the work of an ended session. No file changes.
     `diff`, `commit` and claims use the new writer, and `log` records it. In its own checkout, an agent may adopt
-    lines that are left over, of uncertain origin, or attributed to an idle agent by a guess. It may then commit
-    them, but gains no right to discard them.
+    lines that an ended session left, that one of several agents wrote, or that are an idle agent's only because
+    its command was running. It may then commit them, but gains no right to discard them.
 
     \b
       synapse-git adopt claude-1                       # all of its lines
-      synapse-git adopt 'claude-1 or claude-2' gen.py  # the uncertain ones in a file
+      synapse-git adopt 'claude-1 or claude-2' gen.py  # lines that either wrote
       synapse-git adopt you src/a.py --to claude-2     # these were not yours
     """
     agent = work_access.acting_agent(context)

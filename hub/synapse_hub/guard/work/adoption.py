@@ -71,8 +71,8 @@ def _is_working(sessions: Sessions, agent: str) -> bool:
 def _refusal(root: str, request: Request) -> Rejected:
     whose = "the user's" if request.writer == YOU else f"{texts.said(request.writer)}'s"
     detail = (
-        f"those lines are {whose}. An agent may adopt only what an earlier session has left, what is uncertain, "
-        "and what is only probably an idle agent's"
+        f"those lines are {whose}. An agent may adopt only what an earlier session has left, "
+        "what one of several agents wrote, and what changed while a command of a now idle agent ran"
     )
     if request.writer.endswith(f" or {YOU}"):
         detail = "those lines may be the user's edits"

@@ -193,4 +193,4 @@ def test_a_later_turn_that_is_put_back_to_head_or_the_index_was_rejected(box, re
         agent.event("Stop")
     box.done("sh", "-c", "git restore src/a.py && rm src/new.py")
     heard = agent.event("UserPromptSubmit", prompt="go on").text
-    assert "changes in src/a.py, src/new.py are gone: the user has probably rejected them" in heard
+    assert "changes in src/a.py, src/new.py are gone: the user may have rejected them" in heard

@@ -36,7 +36,7 @@ _CORRECTIONS = {
 
 def rejection(files: str) -> str:
     return (
-        f"Your uncommitted changes in {files} are gone: the user has probably rejected them. "
+        f"Your uncommitted changes in {files} are gone: the user may have rejected them. "
         "Keep it that way. Do not redo them unless you are asked to."
     )
 
