@@ -50,6 +50,7 @@ RELEASES = (
     "0980f65",
     "4f08a2e",
     "65604d2",
+    "666789b",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
