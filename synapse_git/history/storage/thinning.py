@@ -9,6 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.base import sqlite_files
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turns import Turn
 
@@ -35,16 +36,20 @@ def superfluous(entries: Iterable[Stored], turns: Mapping[str, Sequence[Turn]], 
     starts = {agent: [turn.start for turn in recorded] for agent, recorded in turns.items()}
 
     def turn_of(stored: Stored) -> int:
-        """0 for none."""
-        agents = stored.entry.writer.agents
-        is_work = agents and not stored.entry.ignored
-        return bisect_right(starts.get(agents[0].partition(SUBAGENT)[0], ()), stored.entry.at) if is_work else 0
+        """0 for none, and for an ignored file."""
+        return 0 if stored.entry.ignored else _turn_at(starts, stored)[1]
 
+    # By worktree and database: its entries and those of its logs.
+    databases: dict[tuple[int, str], list[Stored]] = {}
+    outside_turns: list[int] = []
     counts: dict[tuple[object, ...], int] = {}
     successors: dict[tuple[int, str], Stored] = {}
     for stored in entries:
         file = stored.worktree, stored.path
         successor, successors[file] = successors.get(file), stored
+        if stored.entry.after.database or (stored.entry.before and stored.entry.before.database):
+            database = sqlite_files.main_path(stored.path) or stored.path
+            databases.setdefault((stored.worktree, database), []).append(stored)
         if not is_plain_version(stored):
             continue
         span_s = next((span_s for age_s, span_s in _SPANS if now - stored.entry.at > age_s), 0.0)
@@ -53,12 +58,44 @@ def superfluous(entries: Iterable[Stored], turns: Mapping[str, Sequence[Turn]], 
         if counts[key] <= (1 if span_s else _MAX_RECENT_VERSIONS):
             continue
         if not turn_of(stored):
-            yield Dropped(stored.id)
+            outside_turns.append(stored.id)
         elif successor and turn_of(successor) == turn_of(stored) and _continues(successor, stored):
             entry = replace(successor.entry, before=stored.entry.before, owners=stored.entry.owners)
             entry = replace(entry, ownership=stored.entry.ownership, late=stored.entry.late)
             successors[file] = successor._replace(entry=entry)
             yield Dropped(stored.id, successors[file])
+    kept: set[int] = set()
+    for history in databases.values():
+        kept.update(_around_first_changes(reversed(history), starts))
+    for entry_id in outside_turns:
+        if entry_id not in kept:
+            yield Dropped(entry_id)
+
+
+def _turn_at(starts: Mapping[str, Sequence[float]], stored: Stored) -> tuple[str, int]:
+    """The session that made the change, and how many of its turns had begun by then. 0 for none."""
+    if not stored.entry.writer.agents:
+        return "", 0
+    session = stored.entry.writer.agents[0].partition(SUBAGENT)[0]
+    return session, bisect_right(starts.get(session, ()), stored.entry.at)
+
+
+def _around_first_changes(history: Iterable[Stored], starts: Mapping[str, Sequence[float]]) -> Iterator[int]:
+    """The ids of the entries that show a database as each turn found it. ``history``: with its logs, oldest first.
+
+    Of each file, those are the last entry before the turn's first change, and the next one.
+    """
+    known_turns: set[tuple[str, int]] = set()
+    latest: dict[str, int] = {}
+    for stored in history:
+        session, turn = _turn_at(starts, stored)
+        if turn and (session, turn) not in known_turns:
+            known_turns.add((session, turn))
+            yield from latest.values()
+            latest.clear()
+        if known_turns and stored.path not in latest:
+            yield stored.id
+        latest[stored.path] = stored.id
 
 
 def _continues(successor: Stored, stored: Stored) -> bool:

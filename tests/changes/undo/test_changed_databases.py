@@ -4,6 +4,7 @@ import re
 import shlex
 import sqlite3
 import sys
+import time
 from contextlib import closing
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.writers import Cause, Writer
 from synapse_git.history.recovery.moments import exact_moment
+from synapse_git.history.storage import upkeep
 from tests.changes.recorded import Recorded
 from tests.history.recovery.test_databases import CONNECT, rows, sql
 from tests.simulated_agent.agent import SimulatedAgent
@@ -58,6 +60,29 @@ def test_the_way_back_gives_the_rows_from_before_the_turn(box, mode, log_before,
         box.synapse("recover", "dev.db", "--at", exact_moment(database.at))
         assert rows(repo) == [1, 2]
     assert not repo.undo("ana", last=True).ignored
+
+
+@pytest.mark.parametrize(
+    ("mode", "in_log", "ignored"), [("delete", False, "*.db"), ("wal", True, "dev.db*"), ("wal", True, "*.db")]
+)
+def test_thinning_keeps_the_way_back(box, mode, in_log, ignored):
+    repo = filled(box, mode=mode, killed=in_log, ignored=ignored)
+    repo.begin_turn("ana")
+    by_script(repo, "delete from t", killed=in_log)
+    by_script(repo, "insert into t values(6)", killed=in_log)
+    for value in (7, 8, 9):
+        sql(repo, "you", f"insert into t values({value})")
+
+    def thin(recorder):
+        before = len(list(recorder.store.all_entries()))
+        upkeep.thin(recorder.store, time.time() + 2 * 86_400)
+        assert len(list(recorder.store.all_entries())) < before
+
+    repo.with_recorder(thin)
+    assert named(repo) == ["dev.db"]
+    (database,) = repo.undo("ana", last=True).ignored
+    repo.synapse("recover", "dev.db", "--at", exact_moment(database.at))
+    assert rows(repo) == [1, 2] and not database.outdated
 
 
 def test_the_printed_command_works_after_a_turn_beside_a_running_server(box):
