@@ -6,23 +6,37 @@ import errno
 import fcntl
 import os
 import signal
+import struct
 import sys
 from contextlib import suppress
+from functools import cache
+from typing import TYPE_CHECKING
 
 from synapse_git.base import files
+
+if TYPE_CHECKING:
+    import ctypes
 
 _AT_FDCWD = -100
 # RENAME_EXCHANGE on Linux, and RENAME_SWAP on macOS.
 _EXCHANGE = 2
 _FICLONE = 0x40049409
 _CHUNK_BYTES = 1 << 20
+_STATX_BTIME = 0x800
+# The fields stx_mask and stx_btime of Linux's `struct statx`, which is the same on all architectures.
+_STATX = struct.Struct("=I76xqI164x")
+
+
+@cache
+def _c_library() -> ctypes.CDLL:
+    import ctypes  # slow to load
+
+    return ctypes.CDLL(None)
 
 
 def exchange(first: str, second: str) -> bool:
     """Swap two names atomically. False if that has failed or is not supported, and nothing has changed then."""
-    import ctypes  # slow to load
-
-    library, names = ctypes.CDLL(None), (os.fsencode(first), os.fsencode(second))
+    library, names = _c_library(), (os.fsencode(first), os.fsencode(second))
     if hasattr(library, "renameat2"):
         return not library.renameat2(_AT_FDCWD, names[0], _AT_FDCWD, names[1], _EXCHANGE)
     return hasattr(library, "renamex_np") and not library.renamex_np(*names, _EXCHANGE)
@@ -42,10 +56,23 @@ def clone(source: str, target: str) -> None:
 
 
 def _clone_on_macos(source: str, target: str) -> bool:
+    library = _c_library()
+    return hasattr(library, "clonefile") and not library.clonefile(os.fsencode(source), os.fsencode(target), 0)
+
+
+def created_at(path: str) -> float:
+    """The file's birth time in Unix seconds, or 0 if the file system keeps none. Raises: OSError."""
     import ctypes  # slow to load
 
-    library = ctypes.CDLL(None)
-    return hasattr(library, "clonefile") and not library.clonefile(os.fsencode(source), os.fsencode(target), 0)
+    library = _c_library()
+    if not hasattr(library, "statx"):
+        return getattr(os.stat(path), "st_birthtime", 0.0)
+    result = ctypes.create_string_buffer(_STATX.size)
+    has_failed = library.statx(_AT_FDCWD, os.fsencode(path), 0, _STATX_BTIME, result)
+    fields, seconds, nanoseconds = _STATX.unpack(result.raw)
+    if has_failed or not fields & _STATX_BTIME:
+        return 0.0
+    return float(seconds + nanoseconds / 1e9)
 
 
 def rename_if_free(source: str, target: str) -> bool:

@@ -1,11 +1,14 @@
 """Removing the user's folders outside the project needs their yes."""
 
+import sys
+
 from tests.simulated_agent.agent import SimulatedAgent
 
 
 def test_only_a_folder_with_older_files_of_the_users_asks(box, repo):
     exempt = (".cache/tool", "tmp/run", ".npm/_npx", "app/node_modules/lib", "app/build", "off/src", "clients/a/src")
-    for folder in ("papers", "papers/drafts", "plain/src", *exempt):
+    exempt += (".local/share/pnpm/store/v3",)
+    for folder in ("inbox", "locked", "noted", "shared", "papers", "papers/drafts", "plain/src", *exempt):
         box.write(f"{folder}/one.txt", "text", cwd=box.home)
     for name in ("off", "plain", "clients/a"):
         box.done("git", "init", "-q", box.home / name)
@@ -13,7 +16,10 @@ def test_only_a_folder_with_older_files_of_the_users_asks(box, repo):
     box.done("git", "config", "--global", "synapse.setup.exclude", "~/clients")
     (box.home / "link").symlink_to("papers")
     agent = SimulatedAgent.started(box, repo)
-    agent.run("cp -Rp ~/papers ~/copy && mkdir ~/scratch && touch ~/scratch/new")
+    agent.run("mkdir ~/sorted ~/linked && mv ~/inbox/* ~/sorted && ln ~/shared/* ~/linked")
+    agent.run("chmod -R u+x ~/locked && echo more >>~/noted/one.txt")
+    keeping_times = "" if sys.platform == "darwin" else "-p"  # macOS would backdate the birth time too
+    agent.run(f"cp -R {keeping_times} ~/papers ~/copy && mkdir ~/scratch && touch ~/scratch/new")
 
     for command in (
         "rm -rf ~/papers",
@@ -22,13 +28,17 @@ def test_only_a_folder_with_older_files_of_the_users_asks(box, repo):
         "rm ~/papers/drafts/*",
         "rm -rf ~/link/drafts",
         "find ~/papers -type f -delete",
+        "mv ~/papers ~/old && rm -rf ~/old",
+        "mv ~/papers ~/old && mv ~/old ~/scratch && rm -rf ~/scratch",
     ):
         assert "/papers" in agent.dry_run(command).question, command
-    assert "plain/src" in agent.dry_run("rm -rf ~/plain/src").question
+    for folder in ("plain/src", "sorted", "locked", "noted"):
+        assert folder in agent.dry_run(f"rm -rf ~/{folder}").question
     assert "Git repository" in agent.dry_run("rm -rf ~/off").question
-    for folder in (*exempt, "app", "copy", "scratch", "link", "missing", "papers/one.txt"):
+    for folder in (*exempt, "app", "copy", "scratch", "link", "linked", "inbox", "missing", "papers/one.txt"):
         assert agent.dry_run(f"rm -rf ~/{folder}").refusal == "", folder
-    assert agent.dry_run("mv ~/papers ~/old").refusal == ""
+    for command in ("mv ~/papers ~/old && rm -rf ~/scratch", "cp -R ~/papers ~/old && rm -rf ~/old"):
+        assert agent.dry_run(command).refusal == "", command
 
     box.done("git", "config", "synapse.guard.outside", "false", cwd=repo)
     assert agent.dry_run("rm -rf ~/papers").refusal == ""

@@ -14,7 +14,7 @@ from synapse_git.history.storage import selection
 from synapse_hub.guard.rules.files import git_dir_lookups, outside_folders
 from synapse_hub.guard.rules.model.facts import RemovedFolders, RemovedRepositories
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Removes
+from synapse_hub.guard.shell.model.effects import Removes, Writes
 
 # Limits on the search. It goes breadth first, since repositories mostly lie near the top.
 _MAX_DIRECTORIES = 5000
@@ -28,7 +28,7 @@ def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories | Rem
     """What lies in a guarded checkout is left to its history, which knows whose it is."""
     if effect.moved_to:
         return
-    paths = git_dir_lookups.unlinked(effect.paths)
+    paths = git_dir_lookups.unlinked(_with_moved_there(scene, effect.paths))
     folders = [path for path in paths if os.path.isdir(path) and not os.path.islink(path)]
     home = os.path.realpath(os.path.expanduser("~"))
     is_emptied = not effect.by_name and _are_all_in(home, paths)
@@ -47,6 +47,23 @@ def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories | Rem
         folders = _with_emptied(folders, paths, home)
     if older := outside_folders.with_older_files(scene, folders, home):
         yield RemovedFolders(tuple(older))
+
+
+def _with_moved_there(scene: Scene, paths: Sequence[str]) -> list[str]:
+    """Add what earlier commands of the line will have moved to these paths. It still has its old name."""
+    found = list(paths)
+    for step in reversed(scene.earlier):
+        moved: set[str] = set()
+        for effect in step.effects:
+            if isinstance(effect, Removes) and effect.moved_to:
+                moved.update(effect.paths)
+        targets = set(found)
+        for effect in step.effects:
+            if not isinstance(effect, Writes) or effect.source not in moved:
+                continue
+            if not targets.isdisjoint(layout.upwards(effect.path)):
+                found.append(effect.source)
+    return found
 
 
 def _with_emptied(folders: Sequence[str], paths: Sequence[str], home: str) -> list[str]:

@@ -7,7 +7,7 @@ import time
 from collections import deque
 from collections.abc import Sequence
 
-from synapse_git.base import layout, repo_paths
+from synapse_git.base import file_system, layout, repo_paths
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Selection
 from synapse_git.repo import config_places, git_config, settings, setup_scope
@@ -16,7 +16,10 @@ from synapse_hub.guard.sessions.registry import top
 
 _MAX_SEARCH_S = 0.5
 # In addition to the dependency and rebuildable directories of `selection`.
-_DISPOSABLE = ("[Tt]mp", "[Tt]emp", ".tmp", "[Cc]ache", ".*cache", "/.npm", "/.m2/repository", "/go/pkg")
+_DISPOSABLE = (
+    *("[Tt]mp", "[Tt]emp", ".tmp", "[Cc]ache", ".*cache"),
+    *("/.npm", "/.m2/repository", "/go/pkg", "/.nuget/packages", "**/pnpm/store"),
+)
 _DISPOSABLE_VARIABLES = ("TMPDIR", "XDG_CACHE_HOME")
 
 
@@ -79,6 +82,10 @@ class _FileSearch:
             return False
         try:
             status = entry.stat(follow_symlinks=False)
+            # A move, a chmod or an edit renews the ctime, but not the birth time.
+            # A hard link has an old one too, as in a local clone, but its content stays under the other name.
+            if status.st_nlink == 1 and 0 < file_system.created_at(entry.path) < self._began:
+                return True
         except OSError:
             return False
         if status.st_ctime < self._began:
