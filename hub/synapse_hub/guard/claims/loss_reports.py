@@ -103,7 +103,8 @@ class LossReports:
 
     def _report(self, history: RepositoryHistory, one: WatchedCheckout | None, loss: Loss) -> None:
         """Each notice is stored before its entries are marked, so that a crash in between loses none."""
-        listeners = [name for name in loss.victims if name and self._sessions.is_live(name)]
+        # The loss itself may have freed an ended session's name while this report waited.
+        listeners = [name for name in loss.victims if name and self._sessions.is_live_since(name, loss.at)]
         notices = LossNotices(self._sessions, history, listeners)
         if not loss.entries[0].entry.victims:
             notices.post(loss, "stashed")

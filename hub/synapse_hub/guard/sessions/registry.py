@@ -92,6 +92,12 @@ class Sessions:
             return name not in self._ended
         return name in self._known and self._known[name].pid != OVER
 
+    def is_live_since(self, agent: str, at: float) -> bool:
+        """Is it live, and the session that had this name at that Unix time? A numbered name is used again."""
+        session = self._known.get(top(agent))
+        is_later = agent_names.is_session(agent) and session is not None and session.began > at
+        return self.is_live(agent) and not is_later
+
     def is_left_over(self, writers: Sequence[str], agent: str) -> bool:
         """Are ``writers`` sessions that had all ended when the session of ``agent`` began?
 

@@ -1,9 +1,11 @@
 """Every loss is reported at once, to everybody concerned, with a command that brings it back."""
 
 import shutil
+import subprocess
 
 import pytest
 
+from synapse_git.agents import agent_names
 from tests.hub.watch.watching import lost
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS
@@ -34,6 +36,20 @@ def test_the_causer_the_writer_and_the_person_each_hear_of_a_loss_once(box, repo
     assert (repo / "src/a.py").read_text() == WORK
     assert "took away" not in box.synapse("status").text and lost(box) == {}
     assert other.begin_command("git checkout src").decision == "deny"
+
+
+def test_a_later_session_of_the_same_name_does_not_hear_of_the_loss(box, repo, pair):
+    owner, other = pair
+    name = owner.name
+    owner.end_session()
+    # The report waits while a commit's hooks run.
+    with subprocess.Popen(["pre-commit", "-c", "read line"], executable="sh", stdin=subprocess.PIPE, cwd=repo):
+        other.run_script("git checkout -q src")
+        until(lambda: name not in [session.name for session in agent_names.sessions(box.env)])
+        later = SimulatedAgent.started(box)
+        assert later.name == name
+    until(lambda: "src/a.py" in other.heard_by_next_call())
+    assert "your uncommitted work" not in later.heard_by_next_call().lower()
 
 
 def test_the_persons_ignored_and_hidden_files_are_covered(box, repo):
