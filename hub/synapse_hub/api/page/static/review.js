@@ -59,7 +59,7 @@ function drawSummary({ part, target, undoId, unseen }) {
 /** The items that Seen beside `part` takes off the list. It must not hide a turn that is not shown. */
 function unseenIn(view, place, part) {
 	const isShown = (number) => part.name === "new" || number === part.number;
-	const isOwn = (item) => item.kind === "finished" && item.worktree === place.worktree && item.agent === chosen.name;
+	const isOwn = (item) => item.turns.length > 0 && item.worktree === place.worktree && item.agent === chosen.name;
 	return view.needs_you.filter((item) => canAct(item.repository) && isOwn(item) && item.turns.every(isShown));
 }
 
