@@ -16,6 +16,7 @@ from synapse_git.history.storage import location
 from synapse_git.landing.model import activity, branches, results, state
 from synapse_git.landing.model.results import Result
 from synapse_git.repo import checkout, git, mainlines
+from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import branch_states, marks
 from synapse_git.views.items import Item, Kind
@@ -120,15 +121,37 @@ def _errors(repository: str, store: Store) -> Iterator[Item]:
 
 
 def _has_landed_since(repository: str, store: Store, end: TurnEnd) -> bool:
-    """Has the branch on which the agent last worked landed after this turn?"""
+    """Has the branch on which the agent last worked landed after this turn, or been merged?"""
     from synapse_git.changes.turns import review as turn_review
+    from synapse_git.history.storage import worktree_tips
 
     landed = {result.branch for result in results.read(repository) if not result.failure and result.at > end.at}
-    if not landed:
-        return False
     # The history still knows the branch once its worktree is removed. A detached HEAD lands under its root.
     entries = turn_review.entries_of(store, end.agent, 0.0, end.at)
-    return os.fsdecode(end.root) in landed or (bool(entries) and entries[-1].entry.branch in landed)
+    branch = entries[-1].entry.branch if entries else ""
+    if os.fsdecode(end.root) in landed or branch in landed:
+        return True
+    if not branch:
+        return False
+    last_seen = (tip.commit for tip in worktree_tips.recorded(store) if tip.raw_branch == os.fsencode(branch))
+    with suppress(CheckoutError):  # without a reflog, or once the commit is pruned, the item stays
+        commit = branches.tip(repository, branch) or next(last_seen, "")
+        return bool(commit) and _is_merged_since(repository, branch, commit, end.at)
+    return False
+
+
+def _is_merged_since(repository: str, branch: str, commit: str, at: float) -> bool:
+    """Has main got this tip of ``branch`` after that Unix time? An earlier merge does not settle a later error."""
+    lines = mainlines.read(repository)
+    if lines.main is None or lines.of_ref(LOCAL + branch):
+        return False
+    now = [ref.commit for ref in lines.main.refs]
+    then = [f"{ref.name}@{{{int(at)}}}" for ref in lines.main.refs]
+    return _is_reachable(repository, commit, now) and not _is_reachable(repository, commit, then)
+
+
+def _is_reachable(repository: str, commit: str, tips: list[str]) -> bool:
+    return not git.output(repository, "rev-list", "--max-count=1", commit, "--not", *tips, "--")
 
 
 def _finished(repository: str, unseen: list[UnseenTurn]) -> Item:
@@ -186,7 +209,7 @@ def _is_in_main(repository: str, commit: str, *, by_pr: bool) -> bool:
     if lines.main is None:
         return False
     main = lines.target(lines.main, by_pr=by_pr).commit
-    return not git.output(repository, "rev-list", "--max-count=1", f"{main}..{commit}", "--")
+    return _is_reachable(repository, commit, [main])
 
 
 def _failed_landing(repository: str, root: str, result: Result) -> Item:

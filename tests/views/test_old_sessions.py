@@ -8,6 +8,7 @@ from synapse_git.views.items import Item, Kind
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support import shop
 from tests.support.live_terminal import live_view
+from tests.support.waiting import until
 
 
 def item(kind, agent, at):
@@ -34,12 +35,13 @@ def test_the_views_show_the_newest_and_all_keep_their_names(box):
         agent.event("Stop")
         agent.end_session()
     plain = box.done("synapse-git", "status")
-    print(plain)
     assert set(re.findall(r"claude-(\d)", plain)) == {"3", "4", "5"}
     assert "2 earlier sessions finished 2 turns" in plain and re.search(r"2 more +ended +\+2 -0", plain)
     assert box.done("synapse-git", "status", "-v").count("claude-1") == 2
     document = box.synapse("status", "--json").json()
     assert len(document["agents"]) == len(document["needs_you"]) == 5
+    until(lambda: box.synapse("statusline", "--json").json()["needs_you"] == 5)
+    assert box.done("synapse-git", "statusline") == "4 need you\n"
     with live_view(box, LINES="40") as type_until:
         assert "plan1.md" not in type_until("", "2 more that have ended")
         type_until("o", "claude-1 finished")

@@ -1,5 +1,7 @@
 """One problem is one item of what needs the person, and what is no problem is none."""
 
+import time
+
 import pytest
 
 from synapse_git.agents.agent_tasks import AgentTask
@@ -19,8 +21,27 @@ def test_a_failed_turn_with_changes_is_one_item_until_its_branch_lands(box):
     agent.run("git add . && git commit -qm search")
     agent.event("StopFailure", error="rate_limit")
     assert [(item["kind"], item["turns"], item["detail"]) for item in items(box)] == [("error", [1], "rate limit")]
-    print(box.done("synapse-git", "status"))
     box.done("synapse-git", "land", "search")
+    assert items(box) == []
+
+
+def test_only_a_merge_after_the_failed_turn_ends_its_item(box):
+    shop.create(box)
+    agent = shop.in_worktree(box, "search", "Add a search")
+    agent.write("search.py")
+    agent.run("git add . && git commit -qm search")
+    as_person(box, "git merge -q search")
+    agent.event("StopFailure", error="rate_limit")
+    assert [item["kind"] for item in items(box)] == ["error"]
+    agent.write("more.py")
+    agent.run("git add . && git commit -qm more")
+    agent.event("StopFailure", error="rate_limit")
+    time.sleep(1)  # the reflog has whole seconds
+    (item,) = items(box)
+    as_person(box, "git merge -q search")
+    assert items(box) == []
+    box.done("git", "worktree", "remove", item["root"])
+    box.done("git", "branch", "-d", "search")
     assert items(box) == []
 
 
@@ -33,7 +54,6 @@ def test_a_failed_landing_stands_for_its_break_until_the_branch_is_merged(box):
     as_person(box, "git commit -qam rename && cd ../own && git add . && git commit -qm sale")
     assert [item["kind"] for item in items(box)] == ["conflict"]
     as_person(box, "git config synapse.land.test false; synapse-git land own")
-    print(box.done("synapse-git", "status"))
     assert [item["kind"] for item in items(box)] == ["failed_landing"]
     as_person(box, "git worktree remove ../own && git merge -q --no-edit own")
     assert items(box) == []

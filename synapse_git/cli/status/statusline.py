@@ -50,8 +50,8 @@ def statusline(context: Context, place: str) -> None:
     words += [f"{texts.few(own['wanted'], 2)} wait{'s' * (len(own['wanted']) == 1)}"] if own.get("wanted") else []
     words += [f"waits for {one['for']}" for one in own.get("waits", ())[:1]]
     words.append(_count(own.get("messages", 0), "message"))
-    if needs:
-        words.append(f"{len(needs)} need{'s' * (len(needs) == 1)} you")
+    if listed := _count_folded(context, needs):
+        words.append(f"{listed} need{'s' * (listed == 1)} you")
     lost = sum(worktree.get("lost", 0) for worktree in worktrees)
     if lost and any(item["kind"] == "loss" for item in needs):
         words.append(f"work lost in {_count(lost, 'file')}: synapse-git recover")
@@ -77,6 +77,22 @@ def _overview(context: Context, here: Checkout) -> tuple[list[dict[str, Any]], l
     repository = os.fsencode(here.outer.common_dir).decode("utf-8", "replace")
     items = answer.document.get("needs_you", ())  # the hub may be of an earlier release
     return list(answer.document["worktrees"]), [item for item in items if item["repository"] == repository]
+
+
+def _count_folded(context: Context, needs: list[dict[str, Any]]) -> int:
+    """Count the items as `status` lists them, with one for all old sessions."""
+    if len(needs) < 2:  # most prompts are spared the imports
+        return len(needs)
+    from synapse_git.views import old_sessions
+    from synapse_git.views.items import ListedItem
+    from synapse_git.views.replies.decoding import decode
+
+    try:
+        items = decode(needs, list[ListedItem])
+        old = old_sessions.find(agent_names.sessions(context.hub), (), items)
+    except SynapseError:  # the hub may be of another release
+        return len(needs)
+    return len(old_sessions.fold_items(items, old))
 
 
 def _others(me: str, agents: Sequence[Mapping[str, Any]]) -> str:

@@ -12,7 +12,6 @@ def test_their_claims_are_counted_and_their_message_needs_the_person_until_it_is
         until(lambda: "your colleagues have 1 claim" in b.synapse("status").out)
         a.done("synapse-git", "send", "--to", f"b/{agent_names.person(b.env)}", "who takes\x1b[2J the cart?")
         until(lambda: "Needs you" in b.synapse("status").out)
-        print(b.synapse("status").text)
         assert '"who takes [2J the cart?"' in b.synapse("status").out
         assert [item["kind"] for item in hub_client.query(b.env, "/v2/overview").document["needs_you"]] == ["message"]
         b.done("sh", "-ec", "synapse-git inbox; synapse-git ack")
