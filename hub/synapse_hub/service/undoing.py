@@ -39,10 +39,16 @@ class Undoing(NamedTuple):
     check_removal: Callable[[str, Sequence[str]], None]
     after_redo: Callable[[Checkout, Sequence[Change]], None]
 
-    def undo(self, root: str, request: Request, check: Callable[[Work], None] | None = None) -> Outcome:
+    def undo(
+        self,
+        root: str,
+        request: Request,
+        check: Callable[[Work], None] | None = None,
+        accepts: Callable[[Outcome], bool] | None = None,
+    ) -> Outcome:
         """Not for the event loop. Raises: Rejected, SynapseError.
 
-        ``check``: sees the checkout as the undo will, and stops it by raising.
+        ``check``: sees the checkout as the undo will, and stops it by raising. ``accepts``: see `undo.undo`.
         """
         here, began = self.checkout_at(root), time.time()
         _check_owner(here, request.actor, request.writer)
@@ -54,7 +60,7 @@ class Undoing(NamedTuple):
         with self._recording(here, "undo") as (recorder, cause_of):
             if check:
                 check(Work.of(recorder))
-            outcome = undo.undo(recorder, request, cause_of, require_yes)
+            outcome = undo.undo(recorder, request, cause_of, require_yes, accepts)
         if outcome.done:
             _log_undo(recorder.store, request, outcome)
         self.after(here, request, outcome, began)

@@ -25,10 +25,17 @@ RequireYes = Callable[[Sequence[str]], None]
 """Gets the paths in which a forced undo would remove the person's lines. It raises unless they have agreed."""
 
 
-def undo(recorder: Recorder, request: Request, cause_of: CauseOf, require_yes: RequireYes | None = None) -> Outcome:
+def undo(
+    recorder: Recorder,
+    request: Request,
+    cause_of: CauseOf,
+    require_yes: RequireYes | None = None,
+    accepts: Callable[[Outcome], bool] | None = None,
+) -> Outcome:
     """All of it or, if there is an obstacle, nothing. Nobody else may use ``recorder`` meanwhile.
 
     ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request.
+    ``accepts``: is shown the dry run, which is the result unless it returns True. That saves planning twice.
     Raises: CheckoutError, UsageError.
     """
     work = Work.of(recorder)
@@ -53,8 +60,10 @@ def undo(recorder: Recorder, request: Request, cause_of: CauseOf, require_yes: R
             unparsable=plan.unparsable,
             corrections=plan.corrections,
         )
-        if request.dry_run:
-            return outcome._replace(preview=results.preview(work, prepared.writes, plan))
+        if request.dry_run or accepts:
+            planned = outcome._replace(preview=results.preview(work, prepared.writes, plan))
+            if request.dry_run or (accepts and not accepts(planned)):
+                return planned
         if request.force and require_yes:
             at_stake = others_lines.persons_at_stake(work, request, [write.step for write in prepared.writes])
             if at_stake:

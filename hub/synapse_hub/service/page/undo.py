@@ -9,6 +9,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.undo.request import Outcome
 from synapse_git.changes.undo_key import absence, next_turn, reasons, ways_on
@@ -39,35 +40,41 @@ def run(undoing: Undoing, click: Click) -> ActionReply:
 def _run(undoing: Undoing, click: Click) -> ActionReply:
     target = targets.find(click)
     attempt = partial(undoing.undo, target.root)
-    request = target.request
-    plan = attempt(request._replace(dry_run=True))
+    undo_if_unchanged = partial(attempt, check=lambda _: click.check_version())
+    outcome = undo_if_unchanged(target.request, accepts=partial(_needs_no_question, target))
     with review.opened_work(os.environ, target.root, click.shown.root) as work:
         if work is None:
+            raise CheckoutError("the edit history has gone. To see why: synapse-git doctor")
+        if outcome.done:
+            return wording.result(work, target, target.request, outcome)
+        reply, way = _hindrance(work, target, outcome, attempt)
+        if way is None:
+            return reply
+        if not click.yes:
+            return _as_question(reply, way, target.root)
+        outcome = undo_if_unchanged(way.request, accepts=lambda plan: _token(way._replace(plan=plan)) == click.yes)
+        if outcome.preview:  # the yes was for something else
             raise Stale
-        if hindrance := _hindrance(work, target, plan, attempt):
-            reply, way = hindrance
-            if way is None:
-                return reply
-            if not click.yes:
-                return _as_question(reply, way, target.root)
-            if click.yes != _token(way):  # the yes was for something else
-                raise Stale
-            request = way.request
-        outcome = undoing.undo(target.root, request, check=lambda _: click.check_version())
-        return wording.result(work, target, request, outcome)
+        return wording.result(work, target, way.request, outcome)
 
 
-def _hindrance(
-    work: Work, target: UndoTarget, plan: Outcome, attempt: Attempt
-) -> tuple[ActionReply, Way | None] | None:
-    """Why the click is not enough, and the undo to ask about, if any. None if it is enough."""
+def _would_work(plan: Outcome) -> bool:
+    return ways_on.is_complete(plan) and bool(ways_on.changed_paths(plan))
+
+
+def _needs_no_question(target: UndoTarget, plan: Outcome) -> bool:
+    takes_persons_files = target.request.writer == YOU and target.hunk is None
+    takes_other_hunks = any(map(target.is_exceeded_by, plan.changes))
+    return _would_work(plan) and not takes_persons_files and not takes_other_hunks
+
+
+def _hindrance(work: Work, target: UndoTarget, plan: Outcome, attempt: Attempt) -> tuple[ActionReply, Way | None]:
+    """Why the click was not enough, and the undo to ask about, if any."""
     request = target.request
-    if ways_on.is_complete(plan) and ways_on.changed_paths(plan):
-        if any(map(target.is_exceeded_by, plan.changes)):
-            return wording.tied_changes(plan), Way(request, "Undo them together?", "", plan)
-        if request.writer == YOU and target.hunk is None:
-            return ActionReply("refused", "These are your own changes"), Way(request, "Undo them?", "", plan)
-        return None
+    if _would_work(plan) and target.hunk:
+        return wording.tied_changes(plan), Way(request, "Undo them together?", "", plan)
+    if _would_work(plan):
+        return ActionReply("refused", "No agent made these changes"), Way(request, "Undo your own changes?", "", plan)
     if plan.left or not request.turn:
         found = ways_on.find(work, request, plan, attempt)
         return wording.refusal(work, target, plan, found), wording.way_to_ask(found)
@@ -88,7 +95,7 @@ def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -
     request = target.request._replace(turn=earlier.number)
     plan = attempt(request._replace(dry_run=True))
     name = reasons.quoted(earlier, request.writer)
-    if ways_on.is_complete(plan) and ways_on.changed_paths(plan):
+    if _would_work(plan):
         return Way(request, f"Undo {name} instead?", "", plan)
     if way := wording.way_to_ask(ways_on.find(work, request, plan, attempt)):
         return way._replace(question=f"The one before is {name}. {way.question}")
