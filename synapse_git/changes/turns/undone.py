@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from enum import StrEnum
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.turns import standing_undos
+from synapse_git.changes.turns import undo_reversals
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.changes.turns.review import TurnSummary
@@ -33,7 +33,7 @@ class UndoneTurns:
         self._undos: dict[tuple[str, str], list[Stored]] = {}
         standing_ids = set()
         for worktree in store.worktrees():
-            for stored in standing_undos.standing(store, self._versions, worktree.id, since):
+            for stored in undo_reversals.standing(store, self._versions, worktree.id, since):
                 standing_ids.add(stored.id)
                 self._named.update(stored.entry.undone_turns)
                 self._undos.setdefault((worktree.root, stored.path), []).append(stored)

@@ -53,7 +53,7 @@ def _follow_and_decide(work: Work, choice: Choice) -> Draft:
         parts = turn_parts.find(work, versions, choice, choice.turns)
     else:
         parts = writer_parts.find(work, versions, choice)
-    decisions = [decision.decide(work, part, choice.strip) for part in parts]
+    decisions = [decision.decide(work, choice, part) for part in parts]
     return placing.draft(work, versions, decisions)
 
 

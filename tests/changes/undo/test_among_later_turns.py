@@ -166,3 +166,12 @@ def test_a_turn_whose_only_line_was_rewritten_has_a_conflict(session):
     session.turn("f", "line 2\n", "line 2\nsize = 1\n")
     session.turn("f", "size = 1", "size = 2")
     assert [place.turns for place in session.undo(1).left] == [[2]]
+
+
+def test_an_earlier_turn_that_was_undone_and_brought_back_stays(session):
+    session.turn("new", "", "value 1\n")
+    session.turn("new", "", "value 2\n")
+    for outcome in reversed([session.undo(2), session.undo(1)]):
+        session.repo.synapse("recover", "new", "--undo", outcome.id)
+    assert not session.undo(2).left
+    assert session.repo.read("new") == "value 1\n"

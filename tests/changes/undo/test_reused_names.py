@@ -99,3 +99,12 @@ def test_your_later_edit_of_another_file_of_the_turn_changes_nothing_else(box, r
     checkout.by_hand("echo later >>other")
     box.done("synapse-git", "undo", form)
     assert (checkout.differing(earlier), checkout.staged()) == (["other"], set())
+
+
+def test_a_file_goes_back_to_a_name_that_you_had_given_up(box, repo):
+    checkout = Watched(box, ["a", "b"], "git mv b renamed")
+    checkout.turn("git mv a b")
+    earlier = checkout.files()
+    checkout.turn("mv b c")
+    box.done("synapse-git", "undo", "--last")
+    assert checkout.files() == earlier

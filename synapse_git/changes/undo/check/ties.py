@@ -14,7 +14,7 @@ from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER, ChosenTurns
-from synapse_git.changes.undo.follow.later_changes import LaterChanges
+from synapse_git.changes.undo.follow.changed_files import ChangedFiles
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.request import Left
@@ -38,7 +38,7 @@ class Ties:
         self._draft = draft
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
         self._began = choice.turns.start if choice.turns else _first_change(draft)
-        self._later = LaterChanges(work, self._versions, self._began)
+        self._later = ChangedFiles(work, self._versions, self._began)
         self._is_committed = any(step.is_committed for step in draft.steps.values())
         self._involved = {*draft.steps, *draft.cuts}
 

@@ -1,4 +1,7 @@
-"""What the undone changes did to each path, read straight from the entries, without line owners or renames."""
+"""What the undone changes did to each path, read straight from the entries, without line owners or renames.
+
+A trail stays at one path, while a `Lineage` follows a file. So the checks can use it to catch a wrongly paired rename.
+"""
 
 from __future__ import annotations
 

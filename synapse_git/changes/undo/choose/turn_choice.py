@@ -8,9 +8,10 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
-from synapse_git.changes.turns import changed_databases
+from synapse_git.changes.turns import changed_databases, undo_reversals
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.chosen_turns import TurnWork
+from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.work.checkout_work import Work, names_of
@@ -81,11 +82,12 @@ class ChosenTurns:
 
     @cached_property
     def undone_since(self) -> Writers:
-        """The other turns that were undone after the chosen ones began, or after one of those others began."""
+        """The other turns whose undo stands, and came after the chosen ones or one of those others began."""
+        versions = FileVersions(self._work.store, self._work.tree)
         undone: set[Writer] = set()
         since = self.start
         while True:
-            for stored in self._work.store.undo_entries(self._work.worktree, since):
+            for stored in undo_reversals.standing(self._work.store, versions, self._work.worktree, since):
                 undone |= self.undone_by(stored)
             earliest = self.start_of(frozenset(undone))
             if earliest >= since:
@@ -151,11 +153,17 @@ def _repairs(agent: str, entries: Sequence[Stored]) -> set[int]:
 
     The history marks such a return of the others' work like a pop. But it may be one half of the agent's own rename.
     """
+    arrivals = set()
+    for stored in entries:
+        if stored.entry.after.blob and turn_review.is_by(agent, stored.entry):
+            arrivals.add((stored.entry.call, stored.entry.after.blob))
     replaced = set()
     found = set()
     for stored in entries:
         entry, place = stored.entry, (stored.worktree, stored.path)
-        is_return = entry.moved == "pop" and (place, entry.after.blob) in replaced
+        # Moving a file off a path that somebody had deleted earlier looks like the return of that deletion.
+        is_moved_away = entry.before and not entry.after.mode and (entry.call, entry.before.blob) in arrivals
+        is_return = entry.moved == "pop" and (is_moved_away or (place, entry.after.blob) in replaced)
         if is_return and turn_review.is_by(agent, replace(entry, moved="")):
             found.add(stored.id)
         elif entry.victims and entry.before and turn_review.is_by(agent, entry):

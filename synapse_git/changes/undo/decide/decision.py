@@ -1,9 +1,4 @@
-"""The one decision on what a file becomes in an undo.
-
-1. No later change of it still stands: it becomes the earlier version, byte for byte.
-2. Otherwise the chosen changes are taken out from among the later ones. `check.ties` judges the result.
-3. If that is not possible, it has conflicts.
-"""
+"""The one decision on what a file becomes in an undo. `decide` has its three steps."""
 
 from __future__ import annotations
 
@@ -15,6 +10,8 @@ from typing import NamedTuple
 from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.turns.file_versions import MISSING
+from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.decide import by_merge, conflicts
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.parts import Earlier, FilePart
 from synapse_git.changes.undo.model.steps import Span, Step
@@ -31,6 +28,7 @@ class Decision(NamedTuple):
     """``step``: writes the file under the name that it gets; None if it stays as it is.
 
     ``cut``: the result as `divide` takes it, for a text. ``span``: when the file had that version, if it ever did.
+    ``shared``: says that lines stay because they are also somebody else's.
     """
 
     part: FilePart
@@ -38,19 +36,54 @@ class Decision(NamedTuple):
     cut: Cut | None = None
     span: Span | None = None
     conflicts: Sequence[Left] = ()
+    shared: Left | None = None
 
 
-def decide(work: Work, part: FilePart, strip: Strip) -> Decision:
+def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
     """Raises: CheckoutError."""
-    if part.earlier:
-        return _go_back(work, part, part.earlier, strip)
-    if part.lines is not None:
-        return _take_out(work, part, part.lines, strip)
-    return _stay(part)
+    needs_no_name = part.is_created and part.may_be_committed
+    if part.later_renamers and not needs_no_name:
+        return Decision(part, conflicts=[conflicts.renamed_again(choice, part)])
+    if not part.has_changes:
+        return _stay(part)
+
+    # 1. No later change still stands: it becomes the earlier version, byte for byte.
+    if part.earlier and not part.others:
+        return _go_back(work, part, part.earlier, choice.strip)
+
+    # 2. The changes are taken out from among the later ones. `check.ties` then judges the result.
+    merged = by_merge.reverted(work.tree, part, choice.writers) if part.may_be_committed else None
+    if merged == part.now and part.paths.result == part.path:
+        return _stay(part)  # a later commit has reverted them
+    if part.lines is not None and part.now.mode and merged != MISSING:
+        lines, shared = part.lines, part.shared
+        if merged and merged.content != hunks.remainder(lines, choice.strip).content:
+            # Through commits, a replay only guesses among equal lines. A clean merge overrules it.
+            lines, shared = by_merge.lines_of(part, merged, choice.writers), None
+        if part.is_created and _leaves_a_fragment(work, choice, part, lines):
+            return Decision(part, conflicts=[conflicts.in_new_file(choice, part)])
+        return _take_out(work, part, lines, choice.strip)._replace(shared=shared)
+    if merged and (merged.mode or part.now.mode):
+        # One side has changed only the file's name or mode, so no lines have to be divided.
+        return Decision(part, _step(work, part, merged, None, None, raw=True))
+
+    # 3. It is binary, filtered or deleted, and others have changed it too.
+    return Decision(part, conflicts=[conflicts.in_one_piece(choice, part)])
+
+
+def _leaves_a_fragment(work: Work, choice: Choice, part: FilePart, lines: Sequence[Line]) -> bool:
+    """For a file that the turns created: do the later changes need the rest of it?"""
+    if part.may_be_committed:
+        return bool(hunks.remainder(lines, choice.strip).content)
+    file = work.file(part.path)
+    if file and file.origin:
+        return True  # it continues a deleted file
+    is_continued = choice.turns is not None and choice.turns.agent in choice.turns.names_of(part.others)
+    return is_continued and part.in_head == MISSING and not choice.request.force
 
 
 def _go_back(work: Work, part: FilePart, earlier: Earlier, strip: Strip) -> Decision:
-    step = _step(work, part, earlier.target, earlier.owned, raw=earlier.raw)
+    step = _step(work, part, earlier.target, part.lines, earlier.owned, raw=earlier.raw)
     if step.target is None and step.state is None:
         return _stay(part)  # it is as in HEAD already
     cut = None
@@ -61,33 +94,36 @@ def _go_back(work: Work, part: FilePart, earlier: Earlier, strip: Strip) -> Deci
 
 def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: Strip) -> Decision:
     by_lines = hunks.remainder(lines, strip)
-    is_head = Blob(part.mode, by_lines.content) == part.in_head
-    by_version = None if is_head else _update_outdated(work, part, by_lines)
+    # HEAD's version can stand alone, unless it is itself built on the changes.
+    sound_head = None if part.may_be_committed else part.in_head
+    is_head = Blob(part.mode, by_lines.content) == sound_head
+    by_version = None if is_head else _by_outdated_version(work, part, by_lines)
     rest = by_version or by_lines
     target = Blob(part.mode, rest.content)
-    if part.goes_if_empty and not rest.content:
+    if (part.is_created or part.is_creation_undone) and not rest.content:
         target = MISSING
     if part.recorded:
         owned = Owned(rest.lines, strip(part.recorded.whole))
         if owned == part.recorded:
             return _stay(part)
-        step = _step(work, part, target if owned.owners else None, _as_recorded(part, owned), raw=False)
+        step = _step(work, part, target if owned.owners else None, lines, _as_recorded(part, owned), raw=False)
     else:
-        step = _step(work, part, target, None, raw=True)
-    has_existed = by_version is not None or target == part.in_head
+        step = _step(work, part, target, lines, None, raw=True)
+    has_existed = by_version is not None or target == sound_head
     cut = replace(_cut(part, step, by_lines, strip), is_earlier=has_existed)
     if step.raw and target == part.now and step.path == part.path:
         return _stay(part)._replace(cut=cut)  # the check tells who has overwritten the changes
-    return Decision(part, step, cut, conflicts=part.conflicts)
+    return Decision(part, step, cut, conflicts=part.obstacles)
 
 
 def _stay(part: FilePart) -> Decision:
-    if part.if_unchanged and not (part.conflicts or part.left):
-        return Decision(part, conflicts=[part.if_unchanged])
-    return Decision(part, conflicts=part.conflicts)
+    is_explained = part.obstacles or part.left or part.shared
+    if part.lookalikes and not is_explained:
+        return Decision(part, conflicts=[part.lookalikes])
+    return Decision(part, conflicts=part.obstacles)
 
 
-def _update_outdated(work: Work, part: FilePart, by_lines: Remainder) -> Remainder | None:
+def _by_outdated_version(work: Work, part: FilePart, by_lines: Remainder) -> Remainder | None:
     """The version before the chosen changes, without what was undone since.
 
     Among repeated lines the owners do not always tell which ones stay, and where. This version does. It counts only
@@ -117,11 +153,14 @@ def _as_recorded(part: FilePart, owned: Owned) -> Owned:
     return Owned(line_owners.in_new_file(owned.lines or (), owned.whole, owned.whole))
 
 
-def _step(work: Work, part: FilePart, target: Blob | None, owned: Owned | None, *, raw: bool) -> Step:
+def _step(
+    work: Work, part: FilePart, target: Blob | None, lines: Sequence[Line] | None, owned: Owned | None, *, raw: bool
+) -> Step:
     path = part.path if target == MISSING else part.paths.result
-    lines = part.recorded.lines if part.recorded else part.lines
+    if part.recorded:
+        lines = part.recorded.lines  # a deleted file has none on record
     state = work.store.file(work.worktree, path)
-    return Step(path, state, target, raw=raw, lines=lines, owned=owned, is_committed=part.is_committed)
+    return Step(path, state, target, raw=raw, lines=lines, owned=owned, is_committed=part.may_be_committed)
 
 
 def _cut(part: FilePart, step: Step, rest: Remainder, strip: Strip) -> Cut:

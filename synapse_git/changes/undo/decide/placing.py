@@ -29,8 +29,10 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
     obstacles: list[Left] = []
     left: list[Left] = []
     routes, cuts, steps = [], {}, {}
-    for part, step, cut, span, conflicts in decisions:
+    for part, step, cut, span, conflicts, shared in decisions:
         obstacles += conflicts
+        if shared:
+            left.append(shared)
         left += part.left
         for relabel in part.relabels:
             steps[relabel.path] = relabel

@@ -2,6 +2,7 @@
 
 That always holds for a commit's hooks, and on request for the person's corrections. Such a write is split in two:
 first its changes of the turns' lines, and then the rest, which keeps its writer.
+This goes by who wrote. `added_layout` goes by what was written, and so also covers a formatter in the editor.
 """
 
 from __future__ import annotations

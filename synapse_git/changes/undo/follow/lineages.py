@@ -17,7 +17,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.follow import round_trips
-from synapse_git.changes.undo.follow.later_changes import LaterChanges
+from synapse_git.changes.undo.follow.changed_files import ChangedFiles
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import same_file
@@ -30,17 +30,17 @@ from synapse_git.repo.git_objects import TreeEntry
 # The two halves of a rename are recorded within this time, or in one call.
 _SAME_RENAME_S = 2.0
 _MAX_ENTRIES = 20_000
-# A file that was renamed and edited at once is compared with this many new ones.
-_MAX_CANDIDATES = 20
+# A file that was renamed and edited at once is compared with this many entries of new files, the nearest in time.
+_MAX_ARRIVALS = 20
 
 
 class Rename(NamedTuple):
-    """``stored``: None if it is not on record. ``is_committed``: HEAD has it, and it is not to be undone."""
+    """``stored``: None if it is not on record. ``stays_in_head``: it is committed, and the undo spares commits."""
 
     old: str
     new: str
     stored: Stored | None
-    is_committed: bool = False
+    stays_in_head: bool = False
 
 
 class Lineage(NamedTuple):
@@ -59,10 +59,10 @@ class Lineage(NamedTuple):
 
     @property
     def lasting_renames(self) -> list[Rename]:
-        """Without the committed ones, and those that the next one has reversed."""
+        """Those since the last one that `stays_in_head`, without any that the next one has reversed."""
         lasting: list[Rename] = []
         for rename in self.renames:
-            if rename.is_committed:
+            if rename.stays_in_head:
                 lasting.clear()
             elif lasting and lasting[-1].old == rename.new:
                 lasting.pop()
@@ -72,7 +72,7 @@ class Lineage(NamedTuple):
 
     @property
     def path_in_head(self) -> str:
-        committed = [rename.new for rename in self.renames if rename.is_committed]
+        committed = [rename.new for rename in self.renames if rename.stays_in_head]
         return committed[-1] if committed else self.paths[0]
 
     @property
@@ -103,7 +103,7 @@ class Lineages:
         self._chosen_ids = {stored.id for stored in chosen}
         self._chosen_paths = {stored.path for stored in chosen}
         self._elsewhere = [stored for stored in chosen if stored.worktree != work.worktree]
-        self._later = LaterChanges(work, versions, turns.start)
+        self._later = ChangedFiles(work, versions, turns.start)
         self._commits = CommittedRenames(work.tree.root, work.tree.objects)
         self._head = refs.head(work.tree.git_dir)
         # By the id of each creation that has been followed, that of its deletion.
@@ -203,7 +203,7 @@ class Lineages:
         links = {deletion: creation for creation, deletion in self._followed.items() if creation in stays}
         for at_path in by_path.values():
             for earlier, later in pairwise(at_path):
-                if self._is_written_again(earlier[-1], later[0]):
+                if self._is_recreated(earlier[-1], later[0]):
                     links[_id(earlier[-1])] = _id(later[0])
         lineages = []
         continuations = set(links.values())
@@ -234,7 +234,7 @@ class Lineages:
                     waiting.append((creation.path, creation.id))
         return by_path
 
-    def _is_written_again(self, deletion: Change, creation: Change) -> bool:
+    def _is_recreated(self, deletion: Change, creation: Change) -> bool:
         """Is the next file at a path the deleted one, rather than another that has taken its name?"""
         if _id(creation) in self._followed:
             return False
@@ -247,7 +247,7 @@ class Lineages:
         for arrival, *rest in route[1:]:
             old, creation = changes[-1].before, arrival.stored
             if creation and creation.path != old.path:
-                renames.append(Rename(old.path, creation.path, creation, self._is_committed(creation)))
+                renames.append(Rename(old.path, creation.path, creation, self._stays_in_head(creation)))
                 changes[-1] = Change(old, arrival.after, creation)
             else:
                 changes.append(arrival)
@@ -307,7 +307,7 @@ class Lineages:
         candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]
         name = deletion.path.rpartition("/")[2]
         candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, _distance(stored, deletion)))
-        for stored in candidates[:_MAX_CANDIDATES]:
+        for stored in candidates[:_MAX_ARRIVALS]:
             if self._is_same_file(old, self._versions.change(stored).after):
                 return stored
         return None
@@ -327,7 +327,7 @@ class Lineages:
             is_same_moment = is_near and (is_same_turn or not deletion.entry.writer.agents)
         return (is_same_moment or spans_calls) and creation.path != deletion.path
 
-    def _is_committed(self, creation: Stored) -> bool:
+    def _stays_in_head(self, creation: Stored) -> bool:
         if self._through_commits:
             return False
         return self._is_in_head(creation.path) and not (creation.entry.before and self.has_same_head(creation))

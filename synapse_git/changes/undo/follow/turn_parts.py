@@ -33,9 +33,11 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
     filtered = _filtered(work, {lineage.paths[-1] for lineage in lineages}, with_clean=request.committed)
     files, needed = [], []
     for lineage in lineages:
-        is_committed = request.committed and _may_be_committed(work, follower, lineage)
+        may_be_committed = request.committed and _may_be_committed(work, follower, lineage)
         is_filtered = lineage.paths[-1] in filtered
-        file = TurnFile(work, versions, choice, turns, lineage, is_committed=is_committed, is_filtered=is_filtered)
+        file = TurnFile(
+            work, versions, choice, turns, lineage, may_be_committed=may_be_committed, is_filtered=is_filtered
+        )
         files.append(file)
         needed += file.versions
     versions.check_out(needed)

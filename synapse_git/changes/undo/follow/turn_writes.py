@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import zip_longest
 from typing import NamedTuple
 
-from synapse_git.changes.turns import file_versions, standing_undos
+from synapse_git.changes.turns import file_versions, undo_reversals
 from synapse_git.changes.turns.file_versions import Change, FileVersions, Version, Write
 from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, ChosenTurns
@@ -18,12 +18,12 @@ from synapse_git.history.storage.records import Entry, EntryKind, Move
 
 
 class TurnWrites(NamedTuple):
-    """For one file. ``in_head``: what HEAD has of it now. ``is_committed``: the replay goes through commits."""
+    """For one file. ``in_head``: what HEAD has of it now. ``may_be_committed``: the replay goes through commits."""
 
     versions: FileVersions
     turns: ChosenTurns
     in_head: Version
-    is_committed: bool
+    may_be_committed: bool
 
     def of(self, first: Blob, changes: Sequence[Change], *, with_corrections: bool) -> Amended:
         """``changes``: without gaps, from the version ``first`` to the present one. Raises: CheckoutError."""
@@ -37,7 +37,7 @@ class TurnWrites(NamedTuple):
             writes.append(self._write(change))
             if self._is_by_hooks(change, following):
                 by_hooks.append(writes[-1])
-        if self.is_committed:
+        if self.may_be_committed:
             # A later version that was not kept is no obstacle, since the next one has its changes too.
             writes = [write for write in writes if write.result or write.writer in self.turns.writers]
             writes = self._without_absences(first, writes)
@@ -47,20 +47,23 @@ class TurnWrites(NamedTuple):
     def _write(self, change: Change) -> Write:
         stored, result = change.stored, self.versions.load(change.after)
         is_from_commits = stored is None or _came_with_head(stored.entry)
-        if self.is_committed and is_from_commits:
+        if self.may_be_committed and is_from_commits:
             return Write(LATER, result)
         places = stored.entry.places if stored else ()
         writer, undoes = self.turns.writer_of(stored), self.turns.undone_by(stored)
-        if self.is_committed and undoes and undoes <= self.turns.writers:
+        if self.may_be_committed and undoes and undoes <= self.turns.writers:
             # It may have taken only the uncommitted changes. The lines that it brought back are the turns' too.
             writer = min(undoes)
         return Write(writer, result, places, undoes, change.moved)
 
     def _undos_and_redos(self, changes: Sequence[Change]) -> dict[int, Move]:
-        """By id, the undos that a recovery has reversed, and those recoveries."""
+        """By id, the undos that a recovery has reversed, and those recoveries.
+
+        `round_trips` has dropped the exact pairs. These have other changes between them, and so must be replayed.
+        """
         entries = [change.stored for change in changes if change.stored]
         moves: dict[int, Move] = {}
-        for undo_id, reversal in standing_undos.reversals(self.versions, entries).items():
+        for undo_id, reversal in undo_reversals.reversals(self.versions, entries).items():
             if reversal.entry.kind is EntryKind.RECOVERY:
                 moves[undo_id], moves[reversal.id] = "stash", "pop"
         return moves
@@ -78,7 +81,7 @@ class TurnWrites(NamedTuple):
         committed = self.in_head
         if following and following.stored:
             committed = self.versions.at_head(following.stored)
-        if not (self.is_committed and self.versions.is_same(change.after, committed)):
+        if not (self.may_be_committed and self.versions.is_same(change.after, committed)):
             return False
         return self._code(change.before) == self._code(change.after)
 

@@ -65,7 +65,7 @@ class Uncommitted:
             # Commits have renamed the file, and a pop has put the lines there.
             return [Left(self._path, "written_again")]
         for rename in self._lineage.renames:
-            if rename.is_committed and self._turns.includes(rename.stored):
+            if rename.stays_in_head and self._turns.includes(rename.stored):
                 return [Left(self._path, "committed")]
         if is_all or not self.head_has_moved:
             return []

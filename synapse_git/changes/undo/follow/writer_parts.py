@@ -44,7 +44,7 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
         if path not in files:
             # It is as in HEAD, because the writer has moved or discarded the person's work.
             source = path if present_version(work, path).mode else ""
-            parts.append(FilePart(path, Paths(source, path, source), earlier=earlier[path]))
+            parts.append(FilePart(path, Paths(source, path, source), has_changes=True, earlier=earlier[path]))
             continue
         file = files[path]
         part = _begin_part(choice, file)
@@ -70,7 +70,7 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
     return FilePart(
         file.path,
         file_cuts.paths_of(file)._replace(result=file.path),
-        Blob(file.mode, file.content),
+        now=Blob(file.mode, file.content),
         recorded=file.owned,
         left=left,
         is_guessed=any(owner.is_probable for owner in file.owned.writers - staying),
@@ -84,7 +84,14 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: Earlier, 
         # That version has older changes of the writer. Those can be undone after the others'.
         left.append(Left(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
     is_from_git = earlier.target is None and (bool(file.base) or _others_wrote(work, file, strip))
-    return replace(part, earlier=earlier, lines=file_cuts.lines_of(work, file), left=left, is_from_git=is_from_git)
+    return replace(
+        part,
+        has_changes=True,
+        earlier=earlier,
+        lines=file_cuts.lines_of(work, file),
+        left=left,
+        is_from_git=is_from_git,
+    )
 
 
 def _by_owners(work: Work, part: FilePart, file: FileWork, strip: Strip, *, is_renamed: bool) -> FilePart:
@@ -92,7 +99,7 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: Strip, *, is_r
     if others == file.owned.writers:
         return part
     if file.origin and not is_renamed:  # it is a second copy of a renamed file
-        return replace(part, conflicts=[Left(file.path, "built_on", names_of(others))])
+        return replace(part, has_changes=True, others=others)
     if GITLINK in (file.mode, file.base and file.base.mode):
         return replace(part, left=[*part.left, Left(file.path, "submodule")])
     if not others and not is_renamed:
@@ -105,10 +112,12 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: Strip, *, is_r
     has_set_mode = file.owned.whole and not strip(file.owned.whole)
     return replace(
         part,
+        has_changes=True,
+        others=others,
         lines=file.divisible_lines,
         mode=file.earlier_mode if has_set_mode else file.mode,
         outdated=last_writes.outdated_version(work, file, part.paths.result, strip),
-        conflicts=list(_conflicts(file, strip)),
+        obstacles=list(_flaws_of_owners(file, strip)),
         left=[*part.left, *_shared_lines(file, strip)],
         relabels=relabels,
     )
@@ -120,9 +129,7 @@ def _in_one_piece(part: FilePart, file: FileWork, strip: Strip) -> FilePart:
     if all(strip(frozenset({owner})) for owner in owners):  # one of several agents wrote it
         relabel = Step(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
         return replace(part, relabels=[relabel], left=[*part.left, Left(file.path, "shared", others)])
-    if file.is_filtered:
-        return replace(part, conflicts=[Left(file.path, "filtered", others, detail=ONE_PIECE)])
-    return replace(part, conflicts=[Left(file.path, "built_on", others)])
+    return replace(part, has_changes=True, others=strip(owners), is_filtered=file.is_filtered)
 
 
 def _relabel_deleted(old: FileWork, strip: Strip) -> Step:
@@ -143,7 +150,7 @@ def _shared_lines(file: FileWork, strip: Strip) -> list[Left]:
     return [Left(file.path, "shared", names_of(sharers))] if sharers else []
 
 
-def _conflicts(file: FileWork, strip: Strip) -> Iterator[Left]:
+def _flaws_of_owners(file: FileWork, strip: Strip) -> Iterator[Left]:
     rest = hunks.remainder(file.owned.lines or (), strip)
     for line, touch_up in line_owners.touch_ups(rest.lines):
         if line.touch_up and not (touch_up.committed or strip(touch_up.by)):

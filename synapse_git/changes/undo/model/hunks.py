@@ -34,7 +34,7 @@ def by_diff(old: bytes, new: bytes, writers: Writers) -> list[Line]:
 
 
 def remainder(lines: Sequence[Line], strip: Strip) -> separation.Remainder:
-    """The file without the stripped changes, whatever has been built on them."""
+    """The file without the stripped changes, whatever was built on them. Returning lines follow a new indentation."""
     return separation.without(added_layout.with_new_indentation(lines, strip), strip)
 
 

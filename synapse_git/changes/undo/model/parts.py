@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from typing import NamedTuple
 
 from synapse_git.changes.dividing.cuts import Paths
-from synapse_git.changes.turns.file_versions import MISSING
+from synapse_git.changes.turns.file_versions import MISSING, Write
 from synapse_git.changes.undo.model.steps import Span, Step
 from synapse_git.changes.undo.request import Left, LineRange
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import Writers
+from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.file_owners import Owned
 
 
@@ -32,34 +32,54 @@ class Outdated(NamedTuple):
     undone: Writers
 
 
+class Timeline(NamedTuple):
+    """``writes`` lead from ``first``, the version before the chosen turns, to the present one."""
+
+    first: Blob
+    writes: Sequence[Write]
+
+
 @dataclass(frozen=True)
 class FilePart:
-    """The part that the chosen changes have in a file. Without ``earlier``, ``lines`` or ``conflicts``, it is empty."""
+    """The facts about the chosen changes in one file. `decide.decision` says what follows from them."""
 
     # The file's present name, also if it is deleted.
     path: str
-    # Its name before all changes in `lines`, without the chosen changes, and now.
+    # Its name before all changes in `lines` (`base`), without the chosen changes (`result`), and now (`whole`).
     paths: Paths
-    now: Blob = MISSING
-    # HEAD's version, unless that may be built on the chosen changes. A result that equals it can stand alone.
-    in_head: Blob | None = None
+    _: KW_ONLY
+    # False if no chosen change is in the file any more, or its versions cannot be read.
+    has_changes: bool = False
+    # Whose changes stand besides the chosen ones, and are not in `earlier`.
+    others: Writers = NOBODY
+    # Who has renamed the file after the chosen changes did.
+    later_renamers: Writers = NOBODY
 
-    # Set only if no later change of the file still stands.
+    now: Blob = MISSING
+    in_head: Blob | None = None
+    # None if the file never had a version that lacks just the chosen changes and the later ones.
     earlier: Earlier | None = None
-    # The same, but older changes were undone since, so no recorded version is the way back.
+    # Set if no later change stands, but older ones were undone since, which `earlier` still has.
     outdated: Outdated | None = None
+    # None in the undo of a writer.
+    timeline: Timeline | None = None
+
     # Who added and removed each line. None if the file cannot be divided.
     lines: Sequence[Line] | None = None
     # Set if `lines` are the recorded owners, in Git's form. Otherwise they are replayed, in the worktree's form.
     recorded: Owned | None = None
+    # Who owns a line together with the chosen turns.
+    shared: Left | None = None
     # The file's mode without the chosen changes.
     mode: int = 0
-    goes_if_empty: bool = False
+    # It is a new file, and undos have taken the lines with which it was created.
+    is_creation_undone: bool = False
+    is_filtered: bool = False
 
-    # Why the changes cannot be taken out from among the later ones.
-    conflicts: Sequence[Left] = ()
-    # Refuses the undo if the file would stay as it is.
-    if_unchanged: Left | None = None
+    # What makes these facts incomplete or unreliable, such as a missing copy. It stops the undo.
+    obstacles: Sequence[Left] = ()
+    # Set if the file has lines like the chosen ones. If none of them goes, they were written again.
+    lookalikes: Left | None = None
     # What stays in any case.
     left: Sequence[Left] = ()
     # Steps that only take the writer's name off changes which stay.
@@ -69,8 +89,13 @@ class FilePart:
     taken_along: frozenset[bytes] = frozenset()
     corrections: Sequence[LineRange] = ()
     # HEAD may have some of the chosen changes.
-    is_committed: bool = False
+    may_be_committed: bool = False
     # A version comes from Git, and so lacks what a clean filter strips.
     is_from_git: bool = False
     # Some of the changes are only probably the writer's.
     is_guessed: bool = False
+
+    @property
+    def is_created(self) -> bool:
+        """Have the chosen turns created the file?"""
+        return self.timeline is not None and not self.timeline.first.mode

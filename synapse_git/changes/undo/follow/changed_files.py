@@ -15,7 +15,7 @@ from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo import git, refs
 
 
-class LaterChanges:
+class ChangedFiles:
     """``since``: a Unix time. Methods may raise `CheckoutError`."""
 
     def __init__(self, work: Work, versions: FileVersions, since: float) -> None:

@@ -14,6 +14,7 @@ from synapse_git.changes.turns.file_versions import MISSING, Write
 from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.changes.undo.choose.turn_choice import LATER
 from synapse_git.changes.undo.model import hunks
+from synapse_git.changes.undo.model.parts import FilePart
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
@@ -21,33 +22,34 @@ from synapse_git.history.lines.writers import Writers
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
-def reverted(tree: WorkingTree, first: Blob, writes: Sequence[Write], turns: Writers, *, is_text: bool) -> Blob | None:
+def reverted(tree: WorkingTree, part: FilePart, turns: Writers) -> Blob | None:
     """The last version without the writes of ``turns``. None if the merge cannot tell. Raises: CheckoutError."""
-    if not all(write.result for write in writes):
+    if part.timeline is None or not all(write.result for write in part.timeline.writes):
         return None
     patches = []
-    version = first
+    version, writes = part.timeline
     for is_chosen, group in groupby(writes, lambda write: write.writer in turns):
         run = list(group)
         last = run[-1].result or MISSING
         if is_chosen:
             patches.append((version, last))
-        elif patches and _is_written_again(Footprint(*patches[-1]), run):
+        elif patches and _has_left_and_returned(Footprint(*patches[-1]), run):
             return None  # a merge would take the later writer's equal lines
         version = last
     for before, after in reversed(patches):
-        merged = _revert(tree, before, after, version, is_text=is_text)
+        merged = _revert(tree, before, after, version, is_text=part.lines is not None)
         if merged is None:
             return None
         version = merged
     return version
 
 
-def lines_of(first: Blob, merged: Blob, now: Blob, turns: Writers) -> list[Line]:
-    """Line owners in which ``turns`` have made ``now`` out of ``merged``."""
+def lines_of(part: FilePart, merged: Blob, turns: Writers) -> list[Line]:
+    """Line owners in which ``turns`` have made the file out of ``merged``."""
+    first = part.timeline.first if part.timeline else MISSING
     earlier_texts = set(line_matching.split(first.content or b""))
     lines = []
-    for line in hunks.by_diff(merged.content or b"", now.content or b"", turns):
+    for line in hunks.by_diff(merged.content or b"", part.now.content or b"", turns):
         if line_owners.is_changed(line) or line.text in earlier_texts:
             lines.append(line)
         else:
@@ -55,7 +57,7 @@ def lines_of(first: Blob, merged: Blob, now: Blob, turns: Writers) -> list[Line]
     return lines
 
 
-def _is_written_again(footprint: Footprint, later: Sequence[Write]) -> bool:
+def _has_left_and_returned(footprint: Footprint, later: Sequence[Write]) -> bool:
     counts = [footprint.count_in(write.result or MISSING) for write in later if write.writer.how != "git"]
     return bool(counts) and min(counts) < counts[-1]
 
