@@ -8,9 +8,11 @@ from __future__ import annotations
 import glob
 import math
 import os
-from collections.abc import Sequence
+import re
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from functools import partial
+from itertools import pairwise
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
@@ -24,6 +26,10 @@ from synapse_git.changes.work.patches import Sides
 from synapse_git.history.lines import line_matching
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.turns import Turn
+
+# Formatters add or drop the brackets in `(x) => y`.
+_SOLE_PARAMETER = re.compile(rb"\((\w+)\)(?==>)")
+_MAX_COMPARED_PAIRS = 100_000
 
 
 class _Edit(NamedTuple):
@@ -92,13 +98,25 @@ def _writers_of_lines(work: Work, some: Sequence[Turn], lines: LineRange) -> set
         for part in summary.parts:
             edits += [_edit(summary.turn, sides, lines.path) for sides in part.sides]
     rows = set(range(lines.first - 1, min(lines.last, max(len(now), 1))))
+    # Blank lines and lone brackets are often a formatter's, so the lines with words decide.
+    with_words = {row for row in rows if now and line_matching.is_significant(now[row])}
+    if found := _writers_of_rows(edits, now, with_words) or _writers_of_rows(edits, now, rows - with_words):
+        return found
+    # A turn that has only wrapped the lines counts if none has written them.
+    for edit in reversed(edits):
+        if rows & _rows_changed(edit, now):
+            return {edit.turn}
+    return set()
+
+
+def _writers_of_rows(edits: Sequence[_Edit], now: Sequence[bytes], rows: set[int]) -> set[Turn]:
     found = set()
     original = {row for _, row in line_matching.equal_pairs(edits[0].old, now)} if edits else set()
     for rows_of in (_rows_written, partial(_rows_edited_since, original), _rows_beside_deletions):
         for edit in reversed(edits):
             if rows and (explained := rows & rows_of(edit, now)):
                 found.add(edit.turn)
-                rows -= explained
+                rows = rows - explained
     return found
 
 
@@ -110,16 +128,22 @@ def _edit(turn: Turn, sides: Sides, path: str) -> _Edit:
     return _Edit(turn, _without_layout(old), _without_layout(new))
 
 
-def _rows_written(edit: _Edit, now: Sequence[bytes]) -> set[int]:
+def _rows_changed(edit: _Edit, now: Sequence[bytes]) -> set[int]:
     kept = {row for _, row in line_matching.equal_pairs(edit.old, edit.new)}
     return {present for row, present in line_matching.equal_pairs(edit.new, now) if row not in kept}
 
 
+def _rows_written(edit: _Edit, now: Sequence[bytes]) -> set[int]:
+    kept = {row for _, row in _same_words(edit.old, edit.new)}
+    return {present for row, present in _same_words(edit.new, now) if row not in kept}
+
+
 def _rows_edited_since(original: set[int], edit: _Edit, now: Sequence[bytes]) -> set[int]:
     """Not the lines that are again as before the turn, or are ``original``: as before all turns."""
-    kept = {row for _, row in line_matching.equal_pairs(edit.old, edit.new)}
-    edited = {present for row, present in line_matching.edited_pairs(edit.new, now) if row not in kept}
-    return edited - original - {present for _, present in line_matching.equal_pairs(edit.old, now)}
+    kept = {row for _, row in _same_words(edit.old, edit.new)}
+    pairs = [*line_matching.edited_pairs(edit.new, now), *_pieces(edit.new, now)]
+    edited = {present for row, present in pairs if row not in kept}
+    return edited - original - {present for _, present in _same_words(edit.old, now)}
 
 
 def _rows_beside_deletions(edit: _Edit, now: Sequence[bytes]) -> set[int]:
@@ -133,4 +157,46 @@ def _rows_beside_deletions(edit: _Edit, now: Sequence[bytes]) -> set[int]:
 
 
 def _without_layout(content: bytes | None) -> list[bytes]:
-    return [line_matching.fingerprint(line) + b"\n" for line in line_matching.split(content or b"")]
+    fingerprints = map(line_matching.fingerprint, line_matching.split(content or b""))
+    return [_SOLE_PARAMETER.sub(rb"\1", line) + b"\n" for line in fingerprints]
+
+
+def _same_words(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
+    """Pair the rows that are equal, or were only wrapped or joined."""
+    yield from line_matching.equal_pairs(old, new)
+    for old_rows, new_rows in _changed_runs(old, new):
+        before, after = old[old_rows.start : old_rows.stop], new[new_rows.start : new_rows.stop]
+        # Within one line, other brackets are an edit: `f` has become `f()`.
+        whole_lines = set(map(line_matching.unwrapped, before))
+        origins = line_matching.rewrapped(before, after)
+        for index, line in enumerate(after):
+            if line.strip() == b")":  # it ends the wrapped line above
+                origins.setdefault(index, origins.get(index - 1, []))
+            elif line_matching.unwrapped(line) in whole_lines:
+                continue
+            for origin in origins.get(index, ()):
+                yield old_rows[origin], new_rows[index]
+
+
+def _pieces(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int]]:
+    """Pair a line that was both wrapped and edited with all rows from its first piece to its last."""
+    for old_rows, new_rows in _changed_runs(old, new):
+        if len(old_rows) * len(new_rows) > _MAX_COMPARED_PAIRS:
+            continue
+        for row in old_rows:
+            first = None
+            for present in new_rows:
+                piece = new[present].strip()
+                if line_matching.is_significant(piece) and old[row].startswith(piece):
+                    first = present
+                elif first is not None and piece and old[row].endswith(new[present]):
+                    yield from ((row, between) for between in range(first, present + 1))
+                    break
+
+
+def _changed_runs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[range, range]]:
+    """The rows between equal lines with words. A diff may pair the wrong lone brackets, so those end no run."""
+    anchors = [pair for pair in line_matching.equal_pairs(old, new) if line_matching.is_significant(old[pair[0]])]
+    for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *anchors, (len(old), len(new))]):
+        if old[old_above + 1 : old_end] != new[new_above + 1 : new_end]:
+            yield range(old_above + 1, old_end), range(new_above + 1, new_end)

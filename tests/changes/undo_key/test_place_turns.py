@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from tests.changes.recorded import Recorded, numbered
 
 
@@ -37,3 +39,36 @@ def test_after_an_undo_a_line_has_its_earlier_turn(box):
         repo.undo("ana", turn=number)
     assert turns_at(repo, "a:1") == []
     assert "+size = 2" in repo.synapse("diff", "2")
+
+
+@pytest.mark.parametrize("formatter", ["ana", "you"])
+@pytest.mark.parametrize(
+    ("written", "formatted"),
+    [
+        ('made = function(u) { return set("At",201) }\n', "made = function (u) {\n  return set('At', 201);\n};\n"),
+        ("send(code=201, body=text)\n", "send(\n    code=201,\n    body=text,\n)\n"),
+        ("send(\n  201,\n  text\n)\n", "send(201, text);\n"),
+        ("add = x => x+201\n", "add = (x) => x + 201;\n"),
+    ],
+    ids=["block", "arguments", "joined", "arrow"],
+)
+def test_wrapping_does_not_hide_the_turn_that_wrote_the_words(box, formatter, written, formatted):
+    repo = Recorded(box, {"a": "end\n"})
+    repo.begin_turn("ana")
+    repo.write("ana", "a", f"{written}end\n")
+    repo.begin_turn("ana")
+    repo.write(formatter, "a", f"{formatted}\nend\n")
+    count = formatted.count("\n")
+    for lines in (*range(1, count + 1), f"1-{count + 2}"):
+        assert turns_at(repo, f"a:{lines}") == [1], lines
+    if count > 1:
+        repo.edit("you", "a", "201", "200")
+        assert turns_at(repo, "a:2") == [1]
+
+
+def test_a_turn_counts_that_adds_a_call_or_wraps_a_line_of_no_other_turn(box):
+    repo = Recorded(box, {"a": "size = 0\nsend(code, body)\n"})
+    for old, new in (("0", "count"), ("count", "count()"), ("code, body", "\n  code,\n  body\n")):
+        repo.begin_turn("ana")
+        repo.edit("ana", "a", old, new)
+    assert (turns_at(repo, "a:1"), turns_at(repo, "a:3")) == ([2], [3])
