@@ -11,6 +11,8 @@ from synapse_git.base import repo_paths
 from synapse_git.changes.work.checkout_work import by, is_called
 from synapse_git.history.lines.writers import PERSON, YOU, Writer
 
+CONTEXT_LINES = 3
+
 Result = Literal["deleted", "clean", "modified", "restored"]
 Why = Literal[
     "built_on",
@@ -39,6 +41,7 @@ class Offer(msgspec.Struct, frozen=True):
     ``whole``: '' for a hunk, or else what happened to the file. ``first``, ``last``: the lines that it touches,
     0 for none. ``diff``: its lines and their context, each with its sign.
     ``move``: the same for the halves of a move, which are undone together; '' for any other change.
+    ``added``: the numbers of a hunk's lines that replace nothing, and so can be chosen without the rest.
     """
 
     id: str
@@ -48,6 +51,23 @@ class Offer(msgspec.Struct, frozen=True):
     last: int
     diff: tuple[str, ...]
     move: str = ""
+    added: tuple[int, ...] = ()
+
+    def part(self, first: int, last: int) -> Offer | None:
+        """Only these lines, as a change with the id ``ID:FIRST-LAST``. None unless all are among ``added``."""
+        numbers = tuple(number for number in self.added if first <= number <= last)
+        if not numbers or len(numbers) != last - first + 1:
+            return None
+        present = [line for line in self.diff if not line.startswith("-")]
+        context_above = [line[0] for line in present].index("+")
+        diff = []
+        for number, line in enumerate(present, self.first - context_above):
+            if first <= number <= last:
+                diff.append(line)
+            elif first - CONTEXT_LINES <= number <= last + CONTEXT_LINES:
+                diff.append(f" {line[1:]}")
+        hunk_id = self.id.partition(":")[0]
+        return Offer(f"{hunk_id}:{first}-{last}", self.path, "", first, last, tuple(diff), added=numbers)
 
     @property
     def lines(self) -> str:

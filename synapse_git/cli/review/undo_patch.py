@@ -17,6 +17,7 @@ _ANSWERS = {
     "n": "keep it",
     "a": "undo it, and the remaining changes in this file",
     "d": "keep it, and the remaining changes in this file",
+    "s": "split it into smaller changes",
     "q": "stop asking, and undo those that are chosen so far",
 }
 _COLORS = {"+": "green", "-": "red"}
@@ -27,16 +28,25 @@ def choose(offers: Sequence[Offer], env: Mapping[str, str]) -> list[Offer]:
     """Ask about each change, and return those to undo. Raises: UsageError, if the input is empty."""
     chosen = []
     standing_answers: dict[str, str] = {}
-    changes: dict[str, list[Offer]] = {}
+    by_move: dict[str, list[Offer]] = {}
     for offer in offers:
-        changes.setdefault(offer.move or offer.id, []).append(offer)
-    for number, halves in enumerate(changes.values(), 1):
+        by_move.setdefault(offer.move or offer.id, []).append(offer)
+    waiting = list(by_move.values())
+    number = 1
+    while waiting:
+        halves = waiting.pop(0)
         offer = halves[0]
         answer = standing_answers.get(offer.path)
         if answer is None:
             for half in halves:
-                _show(half, env)
-            answer = _ask(f"({number}/{len(changes)}) {_question(offer)}")
+                show(half, env)
+            parts = _split(offer)
+            answer = _ask(f"({number}/{number + len(waiting)}) {_question(offer)}", can_split=bool(parts))
+            if answer == "s":
+                if any(line.startswith("-") for line in offer.diff):
+                    output.message("Only added lines can be undone alone. The edited ones stay.")
+                waiting[:0] = [[part] for part in parts]
+                continue
         if not answer and number == 1 and not sys.stdin.isatty():
             raise UsageError("--patch needs answers on standard input. Or name a change: -- PATH:LINE")
         if answer in ("q", ""):
@@ -45,7 +55,23 @@ def choose(offers: Sequence[Offer], env: Mapping[str, str]) -> list[Offer]:
             chosen += halves
         if answer in ("a", "d") or (answer == "y" and offer.whole):
             standing_answers[offer.path] = answer
+        number += 1
     return chosen
+
+
+def _split(offer: Offer) -> list[Offer]:
+    """The paragraphs among its added lines or, if it is one paragraph, its lines. Each has the blank lines above it."""
+    text_at = dict(enumerate((line[1:].strip() for line in offer.diff if line.startswith("+")), offer.first))
+    for by_line in (False, True):
+        runs: list[list[int]] = []
+        for number in offer.added:
+            is_adjacent = bool(runs) and runs[-1][-1] == number - 1
+            if not is_adjacent or (text_at[number - 1] and (by_line or not text_at[number])):
+                runs.append([])
+            runs[-1].append(number)
+        if len(runs) > 1 or len(offer.added) < len(text_at):
+            return [part for run in runs if (part := offer.part(run[0], run[-1]))]
+    return []
 
 
 def _question(offer: Offer) -> str:
@@ -56,7 +82,7 @@ def _question(offer: Offer) -> str:
     return "Undo this change"
 
 
-def _show(offer: Offer, env: Mapping[str, str]) -> None:
+def show(offer: Offer, env: Mapping[str, str]) -> None:
     has_color = output.on_terminal(sys.stderr, env) and not env.get("NO_COLOR")
     output.message(f"\n{offer.place}: {offer.whole}" if offer.whole else f"\n{offer.place}")
     for line in offer.diff:
@@ -67,16 +93,19 @@ def _show(offer: Offer, env: Mapping[str, str]) -> None:
         output.message(shown)
 
 
-def _ask(question: str) -> str:
+def _ask(question: str, *, can_split: bool) -> str:
     """One of `_ANSWERS`, or '' at the end of the input."""
+    answers = dict(_ANSWERS)
+    if not can_split:
+        del answers["s"]
     while True:
-        sys.stderr.write(f"{question} [{','.join(_ANSWERS)},?]? ")
+        sys.stderr.write(f"{question} [{','.join(answers)},?]? ")
         sys.stderr.flush()
         line = sys.stdin.readline()
         if not (line and sys.stdin.isatty()):
             output.message("")
         answer = line.strip().lower()[:1]
-        if not line or answer in _ANSWERS:
+        if not line or answer in answers:
             return answer
-        for key, meaning in _ANSWERS.items():
+        for key, meaning in answers.items():
             output.message(f"{key} - {meaning}")

@@ -6,11 +6,12 @@ from synapse_git.agents import comment_delivery, comments
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED
-from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.undo.request import Offer, Outcome, Request
 from synapse_git.changes.undo_key import reasons, ways_on
 from synapse_git.changes.undo_key.ways_on import Way, WaysOn
 from synapse_git.cli.common import confirmation, output
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.review import undo_patch
 from synapse_git.cli.review.undo_call import UndoCall
 from synapse_git.cli.review.undo_report import UndoReport, limited
 
@@ -37,6 +38,8 @@ def about_obstacles(call: UndoCall, request: Request, *, passes_an_answer: bool)
     ``passes_an_answer``: the last turn only answered, and ``request`` is for an earlier one.
     """
     plan = call.plan(request)
+    if request.lines and (chosen := _about_named_lines(call, request, plan)):
+        return chosen
     report = UndoReport(call.context, call.work, request, plan)
     if not ways_on.is_complete(plan):
         found = ways_on.find(call.work, request, plan, call.plan)
@@ -48,17 +51,67 @@ def about_obstacles(call: UndoCall, request: Request, *, passes_an_answer: bool)
         if not confirmation.confirm(f"Undo {report.subject}, in {output.listed(paths)}?"):
             raise Declined
         return request
-    return _about_guesses(request, plan)
+    return _about_guesses(call, request, plan)
 
 
 def about_your_saves(call: UndoCall, request: Request) -> Request:
     """Ask about the changes that are not the writer's for certain. Returns the request to run."""
     plan = call.plan(request)
-    request = _about_guesses(request, plan)
+    request = _about_guesses(call, request, plan)
     if doubtful := [place for place in plan.left if place.why == "doubtful"]:
         output.message("\n".join(UndoReport(call.context, call.work, request, plan).places(doubtful)))
         request = request._replace(with_doubtful=confirmation.confirm("Undo these changes too?"))
     return request
+
+
+def _about_named_lines(call: UndoCall, request: Request, plan: Outcome) -> Request | None:
+    """If the named lines are part of a larger change and can go alone, ask which is meant. Raises: Declined.
+
+    Returns the request to run, or None to go on with the whole change and its obstacles.
+    """
+    is_committed = any(place.why == "committed" for place in plan.left)
+    if is_committed:
+        request = request._replace(committed=True)
+        plan = call.plan(request)
+    parts = _named_parts(request, plan)
+    if parts == list(plan.changes) or any(place.why != "built_on" for place in plan.left):
+        return None
+    # Unlike line numbers, ids are refused if a file is saved during the question.
+    narrow = request._replace(changes=[part.id for part in parts])
+    if call.plan(narrow._replace(force=False)).refused:
+        return None
+    report = UndoReport(call.context, call.work, request, plan._replace(changes=()))
+    output.message(f"That is part of a larger change in {report.subject}:")
+    for offer in plan.changes:
+        undo_patch.show(offer, call.context.env)
+    if is_committed:
+        output.message("This is committed. What you choose is taken out as an uncommitted change.")
+    _mention_guesses(request, plan)
+    places = texts.few([part.place for part in parts])
+    answer = confirmation.choose(f"Undo only {places}? Or type w for the whole change.", ("yes", "whole"))
+    if not answer:
+        raise Declined
+    if answer == "y":
+        return narrow
+    if plan.refused:
+        return None
+    return request._replace(changes=[offer.id for offer in plan.changes])
+
+
+def _named_parts(request: Request, plan: Outcome) -> list[Offer]:
+    """The planned changes, each cut down to the named lines where that is possible."""
+    result = []
+    for offer in plan.changes:
+        parts = []
+        for lines in request.lines:
+            if lines.path == offer.path and lines.chooses(offer):
+                parts.append(offer.part(max(lines.first, offer.first), min(lines.last, offer.last)))
+        smaller = [part for part in parts if part and part.lines != offer.lines]
+        if smaller and smaller == parts:
+            result += smaller
+        else:
+            result.append(offer)
+    return result
 
 
 def _way_past_obstacles(found: WaysOn) -> Way | None:
@@ -117,9 +170,15 @@ def _ask_agent(call: UndoCall, report: UndoReport, found: WaysOn) -> str:
     return comment_delivery.send(call.context.hub, recipient, [remark]).in_words()
 
 
-def _about_guesses(request: Request, plan: Outcome) -> Request:
-    if request.force or not _mention_guesses(request, plan):
+def _about_guesses(call: UndoCall, request: Request, plan: Outcome) -> Request:
+    guessed = {file.path for file in (plan.preview or plan).done if file.guessed}
+    if request.force or not guessed:
         return request
+    output.message(f"About to undo {UndoReport(call.context, call.work, request, plan).subject}.")
+    for offer in plan.changes:
+        if offer.path in guessed:
+            undo_patch.show(offer, call.context.env)
+    _mention_guesses(request, plan)
     return request._replace(only_sure=not confirmation.confirm("Undo these changes too?"))
 
 
@@ -129,6 +188,6 @@ def _mention_guesses(request: Request, plan: Outcome) -> bool:
     if guessed:
         output.message(
             f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(request.writer)} "
-            "ran. If you saved them at that moment, some of it may be yours."
+            "ran. If you saved there at that moment, some of it may be yours."
         )
     return bool(guessed)

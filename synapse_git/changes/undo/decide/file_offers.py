@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import pairwise
 
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
@@ -13,15 +14,13 @@ from synapse_git.changes.turns.file_versions import MISSING, FileVersions
 from synapse_git.changes.undo.model import hunks, steps
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import Step
-from synapse_git.changes.undo.request import Offer
+from synapse_git.changes.undo.request import CONTEXT_LINES, Offer
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.storage.records import Place
-
-_CONTEXT_LINES = 3
 
 
 def of(work: Work, draft: Draft, strip: Strip, writers: Writers) -> Iterator[FileOffers]:
@@ -118,8 +117,14 @@ class FileOffers:
             shift += count - (end - start)
 
     def only(self, chosen: Sequence[Offer]) -> tuple[Step, Cut]:
-        """The step that undoes these hunks. The file keeps its name and mode."""
-        lines = hunks.only_at([self.hunks[offer] for offer in chosen], self._lines, self._strip)
+        """The step that undoes these hunks, or parts of hunks. The file keeps its name and mode."""
+        places, added = [], []
+        for offer in chosen:
+            if offer in self.hunks:
+                places.append(self.hunks[offer])
+            else:
+                added += [number - 1 for number in offer.added]
+        lines = hunks.only_at(places, self._lines, self._strip, added)
         cut, rest = hunks.without(self._paths, lines, self._strip)
         file, owned = self._file, None
         if file and not (file.origin or self._writing.raw) and self._lines == file.owned.lines:
@@ -140,15 +145,19 @@ class FileOffers:
     def _hunks(self) -> Iterator[tuple[Offer, Place]]:
         cut, _ = hunks.without(self._paths, self._lines, self._strip)
         texts, earlier = self._texts, line_matching.split(cut.content)
+        adders = [line.added_by for line in self._lines if not line.removed_by]
         shift = 0
         for place in steps.places_of(cut):
             start, end, count = place
-            diff = _marked(" ", texts[max(start - _CONTEXT_LINES, 0) : start])
-            diff += _marked("-", earlier[start + shift : start + shift + count])
+            removed = earlier[start + shift : start + shift + count]
+            rows = [start + index for index in _inserted(removed, texts[start:end])]
+            added = tuple(row + 1 for row in rows if adders[row] and not self._strip(adders[row]))
+            diff = _marked(" ", texts[max(start - CONTEXT_LINES, 0) : start])
+            diff += _marked("-", removed)
             diff += _marked("+", texts[start:end])
-            diff += _marked(" ", texts[end : end + _CONTEXT_LINES])
+            diff += _marked(" ", texts[end : end + CONTEXT_LINES])
             shift += count - (end - start)
-            yield self._offer("", *hunks.touched_lines(place, len(texts)), diff), place
+            yield self._offer("", *hunks.touched_lines(place, len(texts)), diff, added), place
 
     def _whole(self) -> Offer | None:
         if self._step.moves_to:
@@ -165,9 +174,20 @@ class FileOffers:
             return self._offer("changed in one piece")
         return None
 
-    def _offer(self, whole: str, first: int = 0, last: int = 0, diff: tuple[str, ...] = ()) -> Offer:
+    def _offer(
+        self, whole: str, first: int = 0, last: int = 0, diff: tuple[str, ...] = (), added: tuple[int, ...] = ()
+    ) -> Offer:
         identity = _digest((self._state, self.path, whole, first, last, diff))
-        return Offer(identity, self.path, whole, first, last, diff)
+        return Offer(identity, self.path, whole, first, last, diff, added=added)
+
+
+def _inserted(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[int]:
+    """The indexes of the new lines that stand in no old line's place."""
+    pairs = line_matching.edited_pairs(old, new)
+    wrapped = line_matching.rewrapped(old, new)
+    for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *pairs, (len(old), len(new))]):
+        if old_end == old_above + 1:
+            yield from (index for index in range(new_above + 1, new_end) if index not in wrapped)
 
 
 def _digest(value: object) -> str:

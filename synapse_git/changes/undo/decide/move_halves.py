@@ -40,11 +40,13 @@ class MoveHalves:
         return result
 
     def labelled(self, offer: Offer) -> Offer:
-        """``offer`` with its `Offer.move`."""
-        move = self._move_of(offer)
-        if len(move) == 1:
+        """``offer`` with its `Offer.move`. Moved lines are not `Offer.added`: undoing them alone would lose them."""
+        move = self._moves.get(offer)
+        if move is None:
             return offer
-        return replace(offer, move=min(half.id for half in move))
+        if len(move) == 1:
+            return replace(offer, added=())
+        return replace(offer, move=min(half.id for half in move), added=())
 
     def _move_of(self, offer: Offer) -> frozenset[Offer]:
         return self._moves.get(offer, frozenset({offer}))

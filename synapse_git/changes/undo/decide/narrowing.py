@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
@@ -15,6 +16,7 @@ from synapse_git.changes.work.checkout_work import matches
 
 _LINKED = "it exchanges names with another file. Choose both files"
 _SHOWN_PLACES = 10
+_PART_ID = re.compile(r"(\w+):([0-9]{1,9})-([0-9]{1,9})")
 
 
 def other_ends(files: Sequence[FileOffers], request: Request) -> set[str]:
@@ -30,14 +32,16 @@ def narrowed(files: Sequence[FileOffers], request: Request, draft: Draft, unname
     Raises: UsageError, for an outdated choice.
     """
     moves = MoveHalves(files)
+    parts = _parts_by_id(files, moves, request.changes)
     if request.changes:
-        wanted = moves.complete(_by_id(files, set(request.changes)))
+        wanted = moves.complete(_by_id(files, set(request.changes) - parts.keys()))
     else:
         named = [file for file in files if file.path not in unnamed]
         wanted = moves.complete(_in_ranges(named, request.lines))
     chosen = {}
     for file in files:
         chosen[file.path] = [offer for offer in file.offers if offer in wanted]
+        chosen[file.path] += [part for part in parts.values() if part.path == file.path]
     draft = replace(draft, left=[place for place in draft.left if place.path not in unnamed])
     if request.changes:
         draft = replace(
@@ -79,6 +83,18 @@ def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> list[Offer]:
     if len(chosen) < len(ids):
         raise UsageError("a file has changed since the questions began. Nothing was undone. Run the command again")
     return chosen
+
+
+def _parts_by_id(files: Sequence[FileOffers], moves: MoveHalves, ids: Sequence[str]) -> dict[str, Offer]:
+    """Those of ``ids`` that name an `Offer.part`. Raises: UsageError."""
+    parts = {}
+    for found in filter(None, map(_PART_ID.fullmatch, ids)):
+        hunk = moves.labelled(_by_id(files, [found[1]])[0])
+        part = hunk.part(int(found[2]), int(found[3]))
+        if part is None:
+            raise UsageError(f"those lines cannot be undone without the rest of {hunk.place}. Nothing was undone")
+        parts[found[0]] = part
+    return parts
 
 
 def _in_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]) -> list[Offer]:

@@ -45,8 +45,8 @@ def without(paths: Paths, lines: Sequence[Line], strip: Strip) -> tuple[Cut, lis
     return cut, [_relabelled(line, real_writer) for line in rest.lines]
 
 
-def only_at(places: Sequence[Place], lines: Sequence[Line], strip: Strip) -> list[Line]:
-    """``lines``, relabelled so that ``strip`` takes only the changes at ``places``."""
+def only_at(places: Sequence[Place], lines: Sequence[Line], strip: Strip, added: Sequence[int] = ()) -> list[Line]:
+    """``lines``, relabelled so that ``strip`` takes only the changes at ``places``, and the ``added`` rows."""
 
     def spare(writer: Writer) -> Writer:
         if strip(frozenset({writer})) == {writer}:
@@ -59,6 +59,7 @@ def only_at(places: Sequence[Place], lines: Sequence[Line], strip: Strip) -> lis
         rows.update(range(start, end))
     # A removed line counts at the row below it.
     gaps = rows.union(end for _, end, _ in places)
+    rows.update(added)
     result = []
     row = 0
     for line in lines:
