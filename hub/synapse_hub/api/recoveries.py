@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 
 from starlette.requests import Request
 from starlette.responses import Response
@@ -12,6 +13,8 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.losses.pending_recoveries import PendingRecovery
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import checkout
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
@@ -46,12 +49,21 @@ async def announce(host: Host, services: Services, request: Request) -> Response
         files.append(PendingRecovery(_decoded(file.path), file.blob, file.entries))
     try:
         if files:
-            await in_own_thread(pending_recoveries.save, watched.recorder.store, files)
+            await in_own_thread(_save_confirmed, watched.recorder.store, watched.recorder.id, files)
         else:
             await in_own_thread(pending_recoveries.withdraw, watched.recorder.store)
     except SynapseError as error:
         raise Rejected("JOURNAL_UNAVAILABLE", str(error)) from error
     return responses.document({}, services.hub.state.seq, services.hub.now())
+
+
+def _save_confirmed(store: Store, worktree: int, files: Sequence[PendingRecovery]) -> None:
+    """Any other write is recorded as an ordinary edit."""
+    from synapse_git.history.recovery import confirming, recover  # the hub starts sooner without them
+
+    root = store.root_of(worktree)
+    archive = recover.Archive(store, checkout.shared(checkout.at(root)))
+    pending_recoveries.save(store, confirming.confirmed(archive, root, files))
 
 
 def _decoded(path: WirePath) -> str:

@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.storage.blobs import blob_id
+from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store, Stored
-from synapse_git.history.storage.versions import Version
+from synapse_git.history.storage.versions import Version, matches
 
 _KIND = "recovery"
 _ENTRIES = "recovered entries"
@@ -52,7 +53,9 @@ def is_announced(store: Store, full: str, reading: Reading) -> bool:
     blob = store.fact(_KIND, _key(full))
     if blob is None or bool(blob) != bool(reading.mode):
         return False
-    return reading.raw is None or blob_id(reading.raw) == blob.decode()
+    if reading.raw is None:  # deleted, or not read by the recorder
+        return not reading.mode or matches(Copy(reading.mode, reading.size, blob.decode()), full)
+    return blob_id(reading.raw) == blob.decode()
 
 
 def reverses_a_loss(store: Store, full: str) -> bool:
