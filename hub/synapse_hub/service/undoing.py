@@ -28,7 +28,7 @@ class Undoing(NamedTuple):
     """``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
 
     ``check_claims``: raises `Rejected` unless the agent may edit those files.
-    ``check_removal``: the same, unless it may remove the person's lines from them.
+    ``check_removal``: the same, unless its command may remove the person's lines from them.
     ``after_redo``: is told of the changes that a redo has recorded.
     """
 
@@ -36,7 +36,7 @@ class Undoing(NamedTuple):
     checkout_at: Callable[[str], Checkout]
     after: Callable[[Checkout, Request, Outcome, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
-    check_removal: Callable[[str, Sequence[str]], None]
+    check_removal: Callable[[str, str, Sequence[str]], None]
     after_redo: Callable[[Checkout, Sequence[Change]], None]
 
     def undo(
@@ -56,7 +56,7 @@ class Undoing(NamedTuple):
             with self._recording(here, "undo") as (recorder, cause_of):
                 planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
             self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
-        require_yes = partial(self.check_removal, request.actor) if request.actor else None
+        require_yes = partial(self.check_removal, request.actor, "undo --force") if request.actor else None
         with self._recording(here, "undo") as (recorder, cause_of):
             if check:
                 check(Work.of(recorder))
@@ -74,8 +74,9 @@ class Undoing(NamedTuple):
         _check_owner(here, request.actor, standing.writer)
         if request.actor and not request.dry_run:  # it may ask the owner of a team's project, so no lock is held
             self.check_claims(request.actor, here, standing.paths)
+        require_yes = partial(self.check_removal, request.actor, "redo") if request.actor else None
         with self._recording(here, "redo") as (recorder, cause_of):
-            redone, changes = redoing.redo(recorder, request, cause_of)
+            redone, changes = redoing.redo(recorder, request, cause_of, require_yes)
         if changes:
             action, part = activity.Action.RECOVERY, _turns_in_words(standing.turns)
             activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)

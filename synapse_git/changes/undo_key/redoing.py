@@ -8,6 +8,10 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths, sqlite_files, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.undo.check import others_lines
+from synapse_git.changes.undo.model.steps import Step
+from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.undoing import RequireYes
 from synapse_git.changes.undo_key import standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone, RedoRequest
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
@@ -35,10 +39,12 @@ class _Write(NamedTuple):
     target: Blob
 
 
-def redo(recorder: Recorder, request: RedoRequest, cause_of: CauseOf) -> tuple[Redone, list[Change]]:
+def redo(
+    recorder: Recorder, request: RedoRequest, cause_of: CauseOf, require_yes: RequireYes | None = None
+) -> tuple[Redone, list[Change]]:
     """Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
 
-    ``cause_of``: for other writers' changes. Raises: CheckoutError.
+    ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request. Raises: CheckoutError.
     """
     work = Work.of(recorder)
     undos = standing_undos.find(work.store, work.worktree)
@@ -50,6 +56,9 @@ def redo(recorder: Recorder, request: RedoRequest, cause_of: CauseOf) -> tuple[R
     paths = sorted(write.version.path for write in writes)
     if request.dry_run:
         return Redone(paths, patch=_patch(work, writes)), []
+    # The person may have run the undo to get their lines back. An agent's own undo and redo cancel out.
+    if require_yes and not undo.actor and (at_stake := _persons_at_stake(work, undo, writes)):
+        require_yes(at_stake)
     # Announced first, so that the lines also get their writers back if the hub is killed before it records them.
     pending_recoveries.announce(work.store, [write.version for write in writes])
     try:
@@ -100,6 +109,18 @@ def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingU
     if standing.mode:
         backups.keep(work.store.blobs, result.full, standing)
     return _Write(result, standing, Blob(git_mode(result.copy.mode), content))
+
+
+def _persons_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
+    """The paths from which ``writes`` would remove the person's uncommitted work."""
+    steps = []
+    for version, _, target in writes:
+        file = work.file(version.path)
+        if file and file.owned.lines is None:  # a file that is one piece loses all of its changes
+            steps.append(Step(version.path, file.state, None))
+        else:
+            steps.append(Step(version.path, None, target))
+    return others_lines.persons_at_stake(work, Request(undo.writer), steps)
 
 
 def _newest_in(undos: Sequence[StandingUndo], paths: Sequence[str]) -> str:

@@ -31,10 +31,10 @@ class BeforeUndo:
             raise Rejected(problem["reason"], detail, "Nothing was changed. Tell the user, or try again later")
         self._require(agent, self._claims.persons.questions(agent, here, paths), "SCOPE_CONFLICT")
 
-    def check_removal(self, agent: str, files: Sequence[str]) -> None:
+    def check_removal(self, agent: str, command: str, files: Sequence[str]) -> None:
         """Removing the person's lines from ``files`` needs their yes. Raises: Rejected."""
         shown = texts.few([repo_paths.show(path) for path in files])
-        question = f"synapse-git undo --force would discard the user's uncommitted edits in {shown}."
+        question = f"synapse-git {command} would discard the user's uncommitted edits in {shown}."
         self._require(agent, [question], "NOT_OWNER")
 
     def _require(self, agent: str, questions: Sequence[str], reason: str) -> None:
