@@ -84,3 +84,12 @@ def test_patch_splits_into_paragraphs_and_then_lines(talk):
     talk.turn("add four", ("a", "line 5", "line 5\nONE\nTWO\n\nTHREE\nFOUR"))
     assert "(3/3)" in talk.press("undo", "-p", stdin=b"s\ns\nn\ny\ny\n")
     assert talk.changed() == ["ONE"]
+
+
+def test_the_question_about_saves_names_the_turn_and_shows_the_lines(talk):
+    talk.box.write("tidy.sh", "perl -pi -e 's/line 5/FIVE/' a\n")
+    talk.by_hand("git add . && git commit -qm script")
+    talk.turn("tidy up", "sh tidy.sh a")
+    question = talk.answering("y", "undo", "--", "a:5").partition("[y/N]")[0]
+    assert "tidy up" in question and "+FIVE" in question and "If you saved" in question
+    assert talk.changed() == []
