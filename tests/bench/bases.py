@@ -3,6 +3,8 @@
 Each pull request that was merged by a merge commit since 2018 is a case. The right answer is the long-lived branch that
 has the merge among its first parents. The product sees only the pull request's last commit, as it does for a fetched
 branch, so no reflog helps. An unclear base counts as not right. The repositories are only read.
+
+Goals: 99.5 % are right, and all that went into main.
 """
 
 import os

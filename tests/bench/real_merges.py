@@ -3,6 +3,8 @@
 The two parents of each real merge play two machines, and each sees only the other's outline. Git's merge is the oracle.
 Where it can, every second merge gets different bases: half of the first parent's commits count as main, which only
 that machine has. A file that conflicts with that main is not counted. The repositories are only read.
+
+Goals: 98 % of the conflicting files are found, with at most 2 % false alarms.
 """
 
 import os

@@ -1,4 +1,7 @@
-"""How the processor time of a search grows with its input: ``python -m tests.bench.breaks.cost``."""
+"""How the processor time of a search grows with its input: ``python -m tests.bench.breaks.cost``.
+
+Goal: ten times the input takes at most 12 times as long.
+"""
 
 import gc
 import math

@@ -5,6 +5,8 @@ name in Git's merge, or the project's own merge commit mended it. It then took o
 put back a line with the name that Git's merge lacks.
 
 A file that conflicts is checked with the lines of the side that uses the name, and is counted apart.
+
+Goal: at most one merge in 1,000 has an unconfirmed warning.
 """
 
 import os

@@ -2,6 +2,8 @@
 
 Regular expressions choose the name, so the product has no say in it. A second branch replaces it as a word in all files
 of that language. A case counts if Git merges the two cleanly, and the language's checker then has a new error about it.
+
+Goal: 95 % of the top-level names are found.
 """
 
 import os
