@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.changes.turns import file_versions, review
+from synapse_git.changes.turns import file_versions, review, undo_reversals
 from synapse_git.changes.turns.file_versions import Change, FileVersions, Version, Write
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
 from synapse_git.history.lines import line_owners, new_head
@@ -168,8 +168,10 @@ class TurnWork(Work):
     def _uncommitted_entries(self, path: str) -> list[Stored]:
         """Oldest first, since the file was last as in HEAD. The time in a stash does not count as that."""
         probed, entries = tee(self.store.entries_of(self.worktree, path))
-        count = file_versions.since_clean(stored.entry for stored in probed)
-        return [*islice(entries, count)][::-1]
+        count = file_versions.since_clean(undo_reversals.with_redos_as_pops(stored.entry for stored in probed))
+        latest = [*islice(entries, count)]
+        shown = undo_reversals.with_redos_as_pops(stored.entry for stored in latest)
+        return [stored._replace(entry=entry) for stored, entry in zip(latest, shown, strict=True)][::-1]
 
     def _writer(self, stored: Stored | None) -> Writer:
         if stored is None or stored.entry.undone:

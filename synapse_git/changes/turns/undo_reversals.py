@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from msgspec.structs import replace
+
 from synapse_git.changes.turns.file_versions import Change, FileVersions
 from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL, Entry, EntryKind
@@ -15,12 +17,17 @@ def standing(store: Store, versions: FileVersions, worktree: int, since: float) 
     first_ids: dict[str, int] = {}
     for stored in store.undo_entries(worktree, since):
         first_ids.setdefault(stored.path, stored.id)
+    if not first_ids:
+        return []
+    # A redo covers all files of its undo, also those that it has written under a new name.
+    redone = store.redone_calls(worktree, since)
     found = []
     for path, first_id in first_ids.items():
         entries = store.entries_from(worktree, path, first_id)
         reversed_ids = reversals(versions, entries)
         for stored in entries:
-            if stored.entry.kind is EntryKind.UNDO and stored.id not in reversed_ids:
+            is_reversed = stored.id in reversed_ids or stored.entry.call in redone
+            if stored.entry.kind is EntryKind.UNDO and not is_reversed:
                 found.append(stored)
     return sorted(found, key=lambda stored: stored.id)
 
@@ -37,6 +44,19 @@ def reversals(versions: FileVersions, entries: Iterable[Stored]) -> dict[int, St
                 undos.remove(undo)
                 found[undo.id] = stored
     return found
+
+
+def with_redos_as_pops(newest_first: Iterable[Entry]) -> Iterator[Entry]:
+    """Show an undo and its redo as a stash and its pop. The lines were only put aside, and keep their turns."""
+    redone = set()
+    for entry in newest_first:
+        if entry.call.startswith(REDO_CALL):
+            redone.add(UNDO_CALL + entry.call.removeprefix(REDO_CALL))
+            yield replace(entry, moved="pop", restored=False)
+        elif entry.call in redone:
+            yield replace(entry, moved="stash", undone=None, undone_turns=())
+        else:
+            yield entry
 
 
 def _may_bring_lines_back(entry: Entry) -> bool:

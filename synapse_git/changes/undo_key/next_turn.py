@@ -42,7 +42,7 @@ def among(
             passed.append(turn)
         elif state is State.UNDONE:
             passed.clear()  # the press that undid this turn has named them
-        elif turn.session != (session_of(store, actor, env) if actor else candidates[-1].session):
+        elif _is_from_earlier_session(store, turn, candidates, actor, env):
             return NextTurn(turn, passed, Halt.EARLIER_SESSION)
         elif state is not State.CHANGES:
             return NextTurn(turn, passed, Halt.NO_EDITS)
@@ -88,6 +88,19 @@ def session_of(store: Store, agent: str, env: Mapping[str, str]) -> str:
             return session.id
     newest = turns.newest(store, agent)
     return newest.session if newest else ""
+
+
+def _is_from_earlier_session(
+    store: Store, turn: Turn, candidates: Sequence[Turn], actor: str, env: Mapping[str, str]
+) -> bool:
+    """The turns of a place may be several agents'. One that ran beside the newest is no earlier session."""
+    if actor:
+        return turn.session != session_of(store, actor, env)
+    own = [other for other in candidates if other.agent == turn.agent]
+    if turn.session != own[-1].session:
+        return True
+    is_newest_agent = turn.agent == candidates[-1].agent
+    return not is_newest_agent and agent_names.had_ended(turn.agent, _start_of_last_session(candidates), env)
 
 
 def _is_running(turn: Turn, env: Mapping[str, str]) -> bool:

@@ -312,6 +312,7 @@ class Recorder:
             for one, change in zip(drafts, changes, strict=True)
             if change and entries.is_worth_keeping(one, change.entry)
         }
+        returning.keep_undos_open(kept)
         with self.store.transaction():
             if any(self._is_overtaken(one.reading) for one in drafts):
                 raise _Overtaken

@@ -89,8 +89,12 @@ def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -
     # A turn may have been undone, brought back and undone again. Its last undo of each file counts.
     last_undos = {}
     for worktree in store.worktrees():
+        redone_at = store.redone_calls(worktree.id, since)
         for stored in store.undo_entries(worktree.id, since):
+            call = stored.entry.call
             for turn in stored.entry.undone_turns:
+                if call in redone_at and redone_at[call] < undone_at.get(turn, 0.0):
+                    continue  # the later undo may have found this file under a new name
                 last_undos[turn, worktree.id, stored.path] = stored
     undone = {turn for turn, at in undone_at.items() if at >= since}
     for (turn, _, _), stored in last_undos.items():

@@ -2,11 +2,13 @@
 
 import os
 
+import pytest
+
 from synapse_git.changes.undo_key import redoing
 from synapse_git.changes.undo_key.redo_request import RedoRequest
 from synapse_git.changes.work import worktree_files
 from synapse_git.history.lines.writers import Cause
-from tests.changes.recorded import Recorded
+from tests.changes.recorded import Recorded, numbered
 
 
 def test_your_edit_since_the_undo_stays_and_the_agent_is_told(box, talk):
@@ -89,3 +91,80 @@ def test_it_works_in_a_directory_that_the_undo_has_removed(box, talk):
     talk.turn("script", "mkdir new && echo true >new/run && chmod +x new/run")
     box.done("sh", "-ec", "cd new; synapse-git undo; synapse-git redo")
     assert os.access(talk.root / "new/run", os.X_OK)
+
+
+def test_a_turn_that_came_back_under_a_new_name_is_the_next_to_undo(talk):
+    talk.turn("one", ("sub/b", "line 2", "ONE"))
+    talk.turn("two", ("a", "line 2", "TWO"))
+    talk.press("undo")
+    talk.by_hand("git mv a c")
+    talk.press("redo")
+    assert talk.changed("c") == ["TWO"]
+    talk.press("undo")
+    assert (talk.changed("sub/b"), talk.changed("c")) == (["ONE"], [])
+    talk.press("undo")
+    assert talk.changed("sub/b") == []
+
+
+def test_the_undo_of_a_commit_can_be_redone_after_a_stash_and_its_pop(talk):
+    talk.turn("one", ("a", "line 2", "ONE"), "git commit -qam work")
+    talk.press("undo", "--committed")
+    talk.by_hand("git stash")
+    talk.by_hand("git stash pop")
+    talk.press("redo")
+    assert talk.changed() == ["ONE"]
+
+
+def test_steps_in_one_file_go_through_the_agents_that_work_side_by_side(talk, claude):
+    talk.turn("one", ("a", "line 2", "ONE"))
+    talk.turn("two", ("a", "line 20", "TWO"), agent=claude("second"))
+    for expected in (["ONE"], []):
+        talk.press("undo", "--", "a")
+        assert talk.changed() == expected
+    talk.press("redo")
+    assert talk.changed() == ["ONE"]
+
+
+def three_recorded_turns(box):
+    repo = Recorded(box, {"a": numbered(30)})
+    for number in (5, 15, 25):
+        repo.begin_turn("ana")
+        repo.edit("ana", "a", f"line {number}\n", f"size = {number}\n")
+    return repo
+
+
+def bring_back(repo, undone):
+    redone, _ = repo.with_recorder(lambda recorder: redoing.redo(recorder, RedoRequest(undone.id), lambda _: Cause()))
+    assert redone.paths == ["a"]
+
+
+@pytest.mark.parametrize("save", ["true", "echo MINE >>a"])
+def test_turns_can_go_again_after_the_rest_was_committed_and_they_came_back(box, save):
+    repo = three_recorded_turns(box)
+    undos = [repo.undo("ana", turn=number) for number in (3, 2)]
+    repo.run("you", save)
+    repo.run("you", "git commit -qam rest")
+    for undone in reversed(undos):
+        bring_back(repo, undone)
+    assert not repo.undo("ana", turn=3).left
+    assert repo.read("a") == repo.git("show", "HEAD:a").rstrip().replace("line 15", "size = 15") + "\n"
+    assert not repo.undo("ana", turn=2).left
+    assert repo.status() == []
+
+
+def test_a_turn_that_came_back_can_be_committed_alone(box, talk):
+    talk.three_turns()
+    talk.press("undo", "1-")
+    talk.press("redo")
+    talk.press("commit", "--of", "claude-1", "--turn", "2", "-m", "second")
+    assert box.done("git", "show", "HEAD:a").split() == numbered(30).replace("line 15", "TWO").split()
+
+
+def test_a_corrected_line_leaves_no_trace_when_the_correction_goes_along(box):
+    repo = three_recorded_turns(box)
+    repo.edit("you", "a", "size = 25", "size = 26")
+    repo.edit("you", "a", "line 10", "MINE")
+    (file,) = repo.undo("ana", since=1, with_corrections=True).done
+    assert file.writers == ["you"]
+    repo.undo("you")
+    assert repo.status() == []

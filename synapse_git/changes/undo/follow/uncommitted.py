@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from itertools import dropwhile, groupby
 
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.turns import file_versions
+from synapse_git.changes.turns import file_versions, undo_reversals
 from synapse_git.changes.turns.file_versions import MISSING, Change, FileVersions, Version
 from synapse_git.changes.undo.choose.turn_choice import UNDO, ChosenTurns
 from synapse_git.changes.undo.follow.lineages import Lineage
@@ -47,7 +47,7 @@ class Uncommitted:
         if self._work.store.file(self._work.worktree, self._path) is None:
             return []
         changes = self._lineage.changes
-        count = file_versions.since_clean(map(_as_entry, reversed(changes)))
+        count = file_versions.since_clean(undo_reversals.with_redos_as_pops(map(_as_entry, reversed(changes))))
         since_clean = changes[len(changes) - count :]
         return list(dropwhile(lambda change: not self._turns.includes(change.stored), since_clean))
 

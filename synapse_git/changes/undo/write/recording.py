@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping, Sequence
+from itertools import groupby
 
 from msgspec.structs import replace
 
@@ -19,6 +20,7 @@ from synapse_git.changes.undo.request import (
 )
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.checkout.reading import Reading
@@ -86,13 +88,29 @@ def with_exact_owners(work: Work, step: Step, file: FileWork | None, request: Re
     at_places = file_versions.hunks_at(step.places, line_owners.current(lines), texts)
     written = line_owners.write(lines, cause.writer, texts, exact=True, hunks=at_places)
     known, result = set(lines), []
-    for line in EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).settle(written.lines):
+    settled = EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).settle(written.lines)
+    if request.with_corrections:
+        settled = _without_corrected_lines(settled, known, request)
+    for line in settled:
         # Somebody else's line that goes has moved back to another file. A trace here would double it later.
         leaves_no_trace = any(map(request.selects, line.added_by)) or (line.added_by and not step.is_committed)
         is_undone = line.removed_by and line not in known and leaves_no_trace
         if not is_undone:
             result.append(line)
     return step._replace(owned=file.owned._replace(lines=result))
+
+
+def _without_corrected_lines(lines: Sequence[Line], known: set[Line], request: Request) -> list[Line]:
+    """Where a correction goes, forget the agent's line that it had replaced. ``known``: the lines before the undo."""
+    result = []
+    for _, group in groupby(lines, line_owners.is_changed):
+        block = list(group)
+        loses_correction = any(PERSON in line.added_by and line.removed_by and line not in known for line in block)
+        for line in block:
+            was_corrected = PERSON in line.removed_by and any(map(request.selects, line.added_by))
+            if not (loses_correction and was_corrected):
+                result.append(line)
+    return result
 
 
 def set_owners(work: Work, step: Step, actor: Writer, *, was_clean: bool) -> None:

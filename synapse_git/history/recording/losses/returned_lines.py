@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 
 from msgspec.structs import replace
@@ -25,7 +25,7 @@ from synapse_git.history.recording.losses.earlier_writers import EarlierWriters
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import clipboard, file_owners
-from synapse_git.history.storage.records import UNDO_CALL, Copy, Entry
+from synapse_git.history.storage.records import UNDO_CALL, Copy, Entry, EntryKind
 from synapse_git.history.storage.store import Status, Store, Stored
 
 # Earlier removals whose lines are looked for when a file gains some: from that path, and lately from any other.
@@ -132,6 +132,13 @@ class Returns:
             if stored in steps or (stored.path == draft.path and not stored.entry.undone):
                 self.reduced[stored.id] = stored._replace(status=Status.CLOSED)
         return True
+
+    def keep_undos_open(self, entries: Mapping[str, Sequence[Entry]]) -> None:
+        """A stash only puts an undo aside, so `redo` must find it after the pop. ``entries``: this pass's, by path."""
+        for stored in list(self.reduced.values()):
+            is_stashed = any(entry.kind is EntryKind.STASH for entry in entries.get(stored.path, ()))
+            if stored.entry.undone and is_stashed:
+                del self.reduced[stored.id]
 
     def save(self) -> None:
         """An entry keeps its record when it is closed. One that is back in part stays open for the rest."""

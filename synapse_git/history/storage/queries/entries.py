@@ -16,7 +16,7 @@ import msgspec
 from synapse_git.base import repo_paths
 from synapse_git.history.storage import database
 from synapse_git.history.storage.queries.connection import Connection
-from synapse_git.history.storage.records import UNDO_CALL, Entry
+from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL, Entry
 
 _decode_entry = partial(msgspec.msgpack.decode, type=Entry)  # a Decoder would be built by every command
 _FIRST_PAGE = 8
@@ -89,6 +89,15 @@ class EntryQueries(Connection):
         where = "worktree = ? AND at >= ? AND instr(entry, ?)"
         candidates = self._entries_where(where, worktree, since, UNDO_CALL.encode())
         return [stored for stored in reversed(candidates) if stored.entry.undone]
+
+    def redone_calls(self, worktree: int, since: float) -> dict[str, float]:
+        """By the `Entry.call` of an undo, when `redo` has reversed it. Only from that time on."""
+        where = "worktree = ? AND at >= ? AND instr(entry, ?)"
+        calls = {}
+        for stored in self._entries_where(where, worktree, since, REDO_CALL.encode()):
+            if stored.entry.call.startswith(REDO_CALL):
+                calls[UNDO_CALL + stored.entry.call.removeprefix(REDO_CALL)] = stored.entry.at
+        return calls
 
     def latest_entries(self, worktree: int, limit: int) -> list[Stored]:
         return self._entries_where("worktree = ?", worktree, limit=limit)
