@@ -56,6 +56,7 @@ class RedoBody(Body, frozen=True, kw_only=True):
 
     root: WirePath
     id: str
+    paths: tuple[WirePath, ...] = ()
     agent: str = ""
     dry_run: bool = False
 
@@ -125,7 +126,8 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
 async def redo(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/redo``: `{redone, blocked, first}`. A dry run adds `patch`."""
     body = await requests.read(request, RedoBody)
-    root, asked = _root(body.root), RedoRequest(body.id, body.agent, body.dry_run)
+    paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
+    root, asked = _root(body.root), RedoRequest(body.id, body.agent, body.dry_run, paths)
     try:
         redone = await in_own_thread(host.undoing.redo, root, asked)
     except SynapseError as error:
@@ -164,4 +166,4 @@ def _row(about_file: msgspec.Struct) -> dict[str, object]:
 
 
 def _with_wire_path(fields: dict[str, Any]) -> dict[str, object]:
-    return fields | {"path": repo_paths.to_wire(fields["path"])}
+    return fields | {key: repo_paths.to_wire(fields[key]) for key in ("path", "moved_to") if key in fields}

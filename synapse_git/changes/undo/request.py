@@ -159,7 +159,7 @@ class Done(msgspec.Struct, frozen=True):
 
     ``kept``: `recover` can reverse it. ``writers``: whose changes it still has; None in a dry run.
     ``guessed``: some of what is undone is only probably the writer's. ``conflict_markers``: it has those again.
-    ``committed``: a commit keeps what is undone.
+    ``committed``: a commit keeps what is undone. ``moved_to``: the name that a deleted file has again.
     """
 
     path: str
@@ -169,6 +169,7 @@ class Done(msgspec.Struct, frozen=True):
     guessed: bool = False
     conflict_markers: bool = False
     committed: bool = False
+    moved_to: str = ""
 
 
 class Left(msgspec.Struct, frozen=True):

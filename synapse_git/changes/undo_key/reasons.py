@@ -54,6 +54,8 @@ def why(place: Left, writer: str, reader: str = "") -> str:
     if place.why != "built_on":
         return _FIXED.get(place.why, detail)
     sentence = f"{_edit(place, writer, reader)} depends on what would be undone"
+    if place.turns:
+        sentence = f"{_others(place, writer, reader)} built on it here"
     return f"{sentence} ({detail})" if detail else sentence
 
 

@@ -7,11 +7,12 @@ from typing import NamedTuple
 
 
 class RedoRequest(NamedTuple):
-    """``id``: of the undo to reverse. ``actor``: the agent that asks, '' for the person."""
+    """``id``: of the undo. ``actor``: the agent that asks, '' for the person. ``pathspecs``: empty for all."""
 
     id: str
     actor: str = ""
     dry_run: bool = False
+    pathspecs: Sequence[str] = ()
 
 
 class Blocked(NamedTuple):

@@ -8,16 +8,18 @@ from typing import NamedTuple
 from synapse_git.base import repo_paths, sqlite_files, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.model.steps import Step
 from synapse_git.changes.undo.request import Request
 from synapse_git.changes.undo.undoing import RequireYes
-from synapse_git.changes.undo_key import standing_undos
+from synapse_git.changes.undo_key import redo_owners, standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone, RedoRequest
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
 from synapse_git.changes.work import patches, worktree_files
-from synapse_git.changes.work.checkout_work import Blob, Work
-from synapse_git.history.lines.writers import PERSON, Cause, Writer
+from synapse_git.changes.work.checkout_work import Blob, Work, matches
+from synapse_git.history.lines import line_matching, same_file
+from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.losses import pending_recoveries
@@ -27,7 +29,7 @@ from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.storage import replacing, versions
 from synapse_git.history.storage.records import REDO_CALL, Copy
 from synapse_git.history.storage.replacing import Changed, Replacer, Snapshot
-from synapse_git.history.storage.store import Status
+from synapse_git.history.storage.store import Status, Stored
 from synapse_git.history.storage.versions import Version
 
 
@@ -50,6 +52,7 @@ def redo(
     undos = standing_undos.find(work.store, work.worktree)
     undo = standing_undos.named(undos, request.id)
     later = undos[: undos.index(undo)]
+    undo = undo._replace(entries=_chosen_entries(work, undo, request.pathspecs))
     writes, blocked = _plan(work, undo, later)
     if blocked:
         return Redone(blocked=blocked, first=_newest_in(later, [file.path for file in blocked])), []
@@ -67,8 +70,35 @@ def redo(
         changes = _record(recorder, request, paths, cause_of)
     finally:
         pending_recoveries.withdraw(work.store)
+    for write in writes if undo.writer != YOU else ():
+        redo_owners.give_back(work, write.version.steps[0], undo.writer, _content(work, write.standing))
     work.store.set_status([stored.id for stored in undo.entries], Status.CLOSED)
     return Redone(paths), changes
+
+
+def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) -> list[Stored]:
+    """Either name of a renamed file stands for both. Raises: CheckoutError."""
+    named = [stored for stored in undo.entries if matches(stored.path, pathspecs)]
+    chosen = list(named)
+    versions = FileVersions(work.store, work.tree)
+    for other in undo.entries:
+        if matches(other.path, pathspecs):
+            continue
+        if any(_is_rename(versions, other, stored) or _is_rename(versions, stored, other) for stored in named):
+            chosen.append(other)
+    return chosen
+
+
+def _is_rename(versions: FileVersions, deletion: Stored, creation: Stored) -> bool:
+    deleted, created = versions.change(deletion), versions.change(creation)
+    if deleted.after.mode or created.before.mode:
+        return False
+    old, new = versions.load(deleted.before), versions.load(created.after)
+    if old is None or new is None:
+        return False
+    return old == new or same_file.is_same(
+        line_matching.split(old.content or b""), line_matching.split(new.content or b"")
+    )
 
 
 def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tuple[list[_Write], list[Blocked]]:
@@ -97,7 +127,7 @@ def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingU
         raise CheckoutError("it has changed at the same place since the undo")
     standing = Snapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
     if taken.left and taken.left.mode and not standing.mode:
-        raise CheckoutError("it was deleted after the undo")
+        raise CheckoutError("it was deleted or renamed after the undo")
     if standing.mode and standing.blob != result.replaces:
         raise Changed
     has_log = any(result.path + suffix not in undo.paths for suffix in databases.standing_logs(result.full))

@@ -8,17 +8,20 @@ from __future__ import annotations
 import glob
 import math
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review
+from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
 from synapse_git.changes.undo.request import Left, Outcome, Request
 from synapse_git.changes.undo_key import reasons
 from synapse_git.changes.work import line_writers
 from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import turns
 
@@ -77,11 +80,17 @@ def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> Wa
     ways, met = [], list(outcome.left)
     if not is_complete(outcome):
         way, met = _widen_until_it_works(work, request, outcome, attempt)
-        if way := way or _builder_first(work, request, outcome, attempt):
+        if (
+            way := way
+            or _writer_with_corrections(work, request, outcome, attempt)
+            or _builder_first(work, request, outcome, attempt)
+        ):
             ways.append(way)
     if not outcome.refused and (rest := _take_what_was_spared(request, outcome, attempt)):
         ways.append(rest)
-    return WaysOn(ways, _lines_at_stake(work, met, ways), _comment(work, request, outcome, met))
+    return WaysOn(
+        ways, _lines_at_stake(work, met, ways, _as_left(work, request, outcome)), _comment(work, request, outcome, met)
+    )
 
 
 def _repeatable(request: Request, outcome: Outcome) -> Request:
@@ -191,6 +200,26 @@ def _describe(asked: Request, refusal: Outcome, request: Request, plan: Outcome)
     return Way(request, f"Undo {action}?", f"To undo {action}", plan)
 
 
+def all_turns(work: Work, request: Request) -> Request:
+    """The undo of an agent as that of its turns, since only turns take corrections along. Raises: UsageError."""
+    recorded = turns.of(work.store, request.writer)
+    if not recorded:
+        raise review.no_turns(request.writer)
+    return request._replace(since=recorded[0].number)
+
+
+def _writer_with_corrections(work: Work, request: Request, refusal: Outcome, attempt: Attempt) -> Way | None:
+    """What is committed stays, as in any undo of a writer."""
+    is_corrected = any(YOU in place.writers for place in refusal.left)
+    if refusal.turns or not is_corrected or not turns.newest(work.store, request.writer):
+        return None
+    wider = all_turns(work, request)._replace(with_corrections=True, actor="")
+    plan = attempt(wider._replace(dry_run=True))
+    if not changed_paths(plan):
+        return None
+    return _describe(request, refusal._replace(turns=plan.turns), wider, plan)
+
+
 def _builder_first(work: Work, request: Request, refusal: Outcome, attempt: Attempt) -> Way | None:
     """Undo another agent's changes in the files where they are in the way."""
     if request.actor:
@@ -226,12 +255,19 @@ def _take_what_was_spared(request: Request, outcome: Outcome, attempt: Attempt) 
     return Way(rest, f"Undo the changes in {_files(plan)} too?", "To undo them too", plan)
 
 
-def _lines_at_stake(work: Work, met: Sequence[Left], ways: Sequence[Way]) -> list[StakedLine]:
+def _lines_at_stake(
+    work: Work, met: Sequence[Left], ways: Sequence[Way], as_left: Mapping[str, Version]
+) -> list[StakedLine]:
     """The lines of the conflicts, and every correction that would go."""
     numbers = defaultdict[str, set[int]](set)
     for place in met:
-        if place.line and place.why in ("built_on", "shared"):
-            numbers[place.path].update(range(place.line, place.line + max(len(place.lines), 1)))
+        if place.why not in ("built_on", "shared"):
+            continue
+        named = set(range(place.line, place.line + max(len(place.lines), 1)))
+        if place.path in as_left:  # the turn's own lines are not at stake
+            changed = _changed_since(work, as_left[place.path])
+            named = (named & changed) if place.line else changed
+        numbers[place.path] |= named or {place.line}
     for way in ways:
         for path, first, last in way.plan.corrections:
             numbers[path].update(range(first, last + 1))
@@ -242,6 +278,29 @@ def _lines_at_stake(work: Work, met: Sequence[Left], ways: Sequence[Way]) -> lis
                 if number in numbers[path] and text.strip():
                     staked.append(StakedLine(path, number, text))
     return staked
+
+
+def _as_left(work: Work, request: Request, outcome: Outcome) -> dict[str, Version]:
+    """By path, the last version that the chosen turns wrote."""
+    versions = FileVersions(work.store, work.tree)
+    found = {}
+    for turn in turns.of(work.store, request.writer):
+        if turn.number in outcome.turns:
+            for stored in review.entries_of(work.store, request.writer, turn.start, turn.end):
+                found[stored.path] = versions.change(stored).after
+    return found
+
+
+def _changed_since(work: Work, version: Version) -> set[int]:
+    """The numbers of the file's lines that ``version`` does not have, layout aside."""
+    earlier = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES).load(version) or MISSING
+    try:
+        content = files.read(work.tree.full(version.path), HISTORY_MAX_FILE_BYTES)
+    except OSError:
+        return set()
+    old = [*map(line_matching.fingerprint, line_matching.split(earlier.content or b""))]
+    now = [*map(line_matching.fingerprint, line_matching.split(content))]
+    return set(range(1, len(now) + 1)) - {row + 1 for _, row in line_matching.equal_pairs(old, now)}
 
 
 def _comment(work: Work, request: Request, outcome: Outcome, met: Sequence[Left]) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -11,59 +12,101 @@ import click
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED
+from synapse_git.changes.undo.request import Request
 from synapse_git.changes.undo_key import next_turn, reasons, standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.cli.common import output, pager, turn_access, work_access
-from synapse_git.cli.common.command import command, text
+from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import current_directory
 from synapse_git.cli.review.undo_call import UndoCall
 from synapse_git.cli.review.undo_questions import Declined
 from synapse_git.cli.review.undo_report import limited
-from synapse_git.history.storage import turns
+from synapse_git.history.storage import turns, versions
 
 
-@command()
+@click.command(cls=work_access.WriterCommand)
 @click.argument("undo_id", metavar="[ID|TURN]", required=False, type=text)
+@click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
 @click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
-def redo(context: Context, undo_id: str | None, dry_run: bool) -> int:
+def redo(context: Context, undo_id: str | None, paths: tuple[str, ...], dry_run: bool) -> int:
     """Bring back what `undo` took out.
 
     It reverses the newest undo that still stands. Run it again for the one before. Your edits since then stay. If one
     of them is in the way, no file is changed, and the exit status is 1.
 
     Once a later turn has changed files, or on another branch, it needs the ID that `undo` has printed, or the
-    turn's number. Without either, an agent reverses only its own undos.
+    turn's number. Without either, an agent reverses only its own undos. With PATH, only those files come back.
     """
     _leave_deleted_directory(context)
     options = ["--dry-run"] if dry_run else []
-    typed = CommandLine(["redo", *options], directory=context.directory_option)
+    typed = CommandLine(["redo", *options], paths, context.directory_option)
     with work_access.open_work(context) as work:
         turn_access.forget_hidden_prompts(context, work)
-        undos = [undo for undo in standing_undos.find(work.store) if os.path.lexists(f"{undo.root}/.git")]
         try:
-            undo = _named(context, undos, undo_id, typed) if undo_id else _newest(context, work, undos, typed)
+            return _carry_out(context, work, undo_id, typed, dry_run=dry_run)
         except Declined as declined:
             if context.json:
                 output.structure({"id": undo_id, "redone": [], "blocked": [], "refused": True, "detail": str(declined)})
             else:
                 output.message(str(declined))
             return declined.exit_status
-        work_access.check_outside_sandbox(context, work, typed.adding(undo.id))
-        work = work_access.one_of(context, work, [undo.root], "the files of that undo", typed)
-        body = {"id": undo.id, "agent": work_access.acting_agent(context), "dry_run": dry_run}
-        answer = UndoCall(context, work).post("/v2/redo", body)
-        redone = _read(answer)
-        if context.json:
-            output.structure(_document(undo, answer, dry_run=dry_run) | work_access.worktree_document(context, work))
-        elif not redone.paths:
-            output.message("\n".join(_refusal(context, work, undo, redone, typed)))
-        else:
-            _print(context, work, undo, redone, dry_run=dry_run)
+
+
+def _carry_out(context: Context, work: Work, name: str | None, typed: CommandLine, *, dry_run: bool) -> int:
+    """``name``: an ID or a turn's number. Raises: Declined, SynapseError."""
+    undos = [undo for undo in standing_undos.find(work.store) if os.path.lexists(f"{undo.root}/.git")]
+    pathspecs = work_access.pathspecs(context, work, typed.paths, [path for undo in undos for path in undo.paths])
+    undos = [undo for undo in undos if any(matches(path, pathspecs) for path in undo.paths)]
+    if pathspecs and not undos:
+        raise Declined(f"Nothing to redo in {texts.few([*map(texts.said, typed.paths)])}.")
+    undo = _named(context, undos, name, typed) if name else _newest(context, work, undos, typed)
+    work_access.check_outside_sandbox(context, work, typed.adding(undo.id))
+    is_one_of_several = name not in (None, undo.id) and len(undo.turns) > 1
+    if is_one_of_several and dry_run:
+        together = reasons.numbered(undo.turns)
+        raise Declined(f"There is no preview of turn {name} alone. For {together}: {typed.adding(undo.id)}")
+    work = work_access.one_of(context, work, [undo.root], "the files of that undo", typed)
+    call, actor = UndoCall(context, work), work_access.acting_agent(context)
+    body = {"id": undo.id, "agent": actor, "dry_run": dry_run, "paths": repo_paths.paths_to_wire(pathspecs)}
+    answer = call.post("/v2/redo", body)
+    redone = _read(answer)
+    if name and is_one_of_several and redone.paths:
+        redone = redone._replace(paths=_keep_only(call, undo, int(name), redone.paths, typed))
+        answer["redone"] = repo_paths.paths_to_wire(redone.paths)
+        undo = undo._replace(turns=(int(name),))
+    if context.json:
+        output.structure(_document(undo, answer, dry_run=dry_run) | work_access.worktree_document(context, work))
+    elif not redone.paths:
+        output.message("\n".join(_refusal(context, work, undo, redone, typed)))
+    else:
+        subject = _subject(context, work, undo)
+        if pathspecs and len(redone.paths) < len(undo.paths):
+            subject = f"a part of {subject}"
+        _print(context, work, subject, redone, dry_run=dry_run)
     return 0 if redone.paths else EXIT_REFUSED
+
+
+def _keep_only(call: UndoCall, undo: StandingUndo, number: int, paths: Sequence[str], typed: CommandLine) -> list[str]:
+    """An undo of several turns comes back as one, so the others are undone again. Returns the files that stay changed.
+
+    Raises: Declined, if the turn cannot stand alone. Then it is undone again too.
+    """
+    actor = work_access.acting_agent(call.context)
+    others = [other for other in undo.turns if other != number]
+    request = Request(undo.writer, actor, [*map(glob.escape, paths)], turns=others, committed=True)
+    if not call.run(request).outcome.refused:
+        as_undone = {stored.path: stored.entry.after for stored in undo.entries}
+        unchanged = {path for path, copy in as_undone.items() if versions.matches(copy, call.work.tree.full(path))}
+        return [path for path in paths if path not in unchanged]
+    why = f"Turn {number} cannot come back without {reasons.numbered(others)}"
+    again = call.run(request._replace(turns=undo.turns, with_corrections=not actor)).outcome
+    if not again.id:
+        raise Declined(f"{why}. All of them are back now, and could not be undone again.")
+    raise Declined(f"{why}, so all stay undone. To bring them back together: {typed.adding(again.id)}")
 
 
 def _leave_deleted_directory(context: Context) -> None:
@@ -142,8 +185,7 @@ def _subject(context: Context, work: Work, undo: StandingUndo) -> str:
     return f"changes by {work_access.called(context, undo.writer)}"
 
 
-def _print(context: Context, work: Work, undo: StandingUndo, redone: Redone, *, dry_run: bool) -> None:
-    subject = _subject(context, work, undo)
+def _print(context: Context, work: Work, subject: str, redone: Redone, *, dry_run: bool) -> None:
     rows = []
     for path in redone.paths:
         if dry_run or os.path.lexists(work.tree.full(path)):

@@ -16,8 +16,9 @@ from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
 from synapse_git.changes.work.checkout_work import Work, is_called
-from synapse_git.cli.common import output, turn_access, work_access
+from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command import complete_files, text
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import activity, makers
@@ -91,6 +92,7 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
             listed, more = records.latest(work.store, None if everything else limit)
         summaries = review.summaries(listed, writer=agent or "")
         rows = _rows(work, summaries, agent)
+        agents = sorted({*records.by_agent(work.store), work_access.acting_agent(context)} - {""})
     if context.json:
         documents = [row.document(show_prompt=show_prompts) for row in rows]
         output.structure({"turns": documents, "earlier": more})
@@ -107,7 +109,8 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
     if not all(summary.is_complete for summary in summaries):
         output.result("* The history may have dropped some of this turn's changes.")
     if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
-        output.message(f"To see one: {turn_access.typed('diff', agent or last.agent, last.number)}")
+        name = [] if agents == [agent or last.agent] else [agent or last.agent]
+        output.message(f"To see one: {CommandLine(['diff', *name, str(last.number)], (), context.directory_option)}")
 
 
 def _operands(

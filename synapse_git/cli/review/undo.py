@@ -64,7 +64,7 @@ class _Target(NamedTuple):
 @click.option("--last", is_flag=True, help="The turn since your last prompt, even if it is still running.")
 @click.option("--step", is_flag=True, help="WRITER's newest turn that is not undone.")
 @click.option("--committed", is_flag=True, help="Also what those turns have in commits. No commit is changed.")
-@click.option("--with-corrections", is_flag=True, help="Also your own edits of those turns' lines.")
+@click.option("--with-corrections", is_flag=True, help="Also your own edits of the agent's lines.")
 @click.option("--with-doubtful", is_flag=True, help="Also changes that may be the agent's or yours.")
 @click.option("-p", "--patch", "lists_changes", is_flag=True, help="Ask about each change.")
 @click.option("--dry-run", is_flag=True, help="Show the patch, and change nothing.")
@@ -85,10 +85,11 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
       synapse-git undo 3-              # turn 3 and all later ones
       synapse-git undo 3- -- src       # the same, only in src
       synapse-git undo claude-2 3      # with several agents: whose turn
-      synapse-git undo claude-1        # all its uncommitted changes
+      synapse-git undo claude-1        # all its uncommitted changes; see --with-corrections
       synapse-git undo you -- shop.py  # your own uncommitted edits there
       synapse-git redo                 # bring back what was undone last
       synapse-git redo 3               # bring back turn 3
+      synapse-git redo 3 -- src        # the same, only in src
       synapse-git turns                # the turns' numbers and prompts
       synapse-git turns -- shop.py:30  # which prompt wrote this line?
       synapse-git diff 3               # what did turn 3 change?
@@ -127,9 +128,11 @@ def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str]
     is_step = is_step or not (writer or request.is_of_turns)
     if writer:
         _check_not_a_file(context, work, request, paths)
-    if (request.committed or request.with_corrections) and not (is_step or request.is_of_turns):
-        option = "--committed" if request.committed else "--with-corrections"
-        raise UsageError(f"{option} needs --turn, --last or --since. To see the turns: synapse-git turns")
+    if not (is_step or request.is_of_turns):
+        if request.committed:
+            raise UsageError("--committed needs --turn, --last or --since. To see the turns: synapse-git turns")
+        if request.with_corrections:
+            request = ways_on.all_turns(work, request)
     if not writer and not is_step:
         request = request._replace(writer=turn_access.implied_agent(context, work))
         _check_own_session(context, work, request, paths)

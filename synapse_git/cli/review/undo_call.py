@@ -115,4 +115,8 @@ def _outcome(answer: Mapping[str, Any]) -> Outcome:
 
 
 def _rows(answer: Mapping[str, Any], key: str, kind: type[Row]) -> list[Row]:
-    return [msgspec.convert({**row, "path": repo_paths.from_wire(row["path"])}, kind) for row in answer.get(key, ())]
+    rows = []
+    for row in answer.get(key, ()):
+        paths = {name: repo_paths.from_wire(row[name]) for name in ("path", "moved_to") if name in row}
+        rows.append(msgspec.convert(row | paths, kind))
+    return rows

@@ -6,7 +6,7 @@ from synapse_git.agents import comment_delivery, comments
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED
-from synapse_git.changes.undo.request import Offer, Outcome, Request
+from synapse_git.changes.undo.request import Done, Offer, Outcome, Request
 from synapse_git.changes.undo_key import reasons, ways_on
 from synapse_git.changes.undo_key.ways_on import Way, WaysOn
 from synapse_git.cli.common import confirmation, output
@@ -143,8 +143,10 @@ def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
     if plan.refused and any(place.why != "committed" for place in plan.left):
         lines = [f"{subject} cannot be undone alone:", *report.places(plan.left)]
     else:
-        committed = sorted({place.path for place in plan.left if place.why == "committed"})
-        lines = [f"{subject} has committed changes in {output.listed(committed)}."]
+        committed = {place.path for place in plan.left if place.why == "committed"}
+        if way and way.plan.turns == plan.turns:  # only a plan with the commits finds all of their files
+            committed |= set(ways_on.changed_paths(way.plan)) - set(ways_on.changed_paths(plan))
+        lines = [f"{subject} has committed changes in {output.listed(sorted(committed))}."]
     if found.at_stake:
         lines.append("These lines depend on it:")
     rows = []
@@ -155,11 +157,15 @@ def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
         return
     if later := [turn for turn in report._replace(outcome=way.plan).turns if turn.number not in plan.turns]:
         output.message(f"It would take {reasons.all_quoted(later, way.request.writer)} along.")
-    if deleted := [file.path for file in (way.plan.preview or way.plan).done if file.result == "deleted"]:
+    if deleted := [file.path for file in (way.plan.preview or way.plan).done if _is_gone(file)]:
         output.message(f"It would delete {output.listed(deleted)}.")
     if way.request.with_corrections:
         output.message("`synapse-git redo` would give your corrections back.")
     _mention_guesses(way.request, way.plan)
+
+
+def _is_gone(file: Done) -> bool:
+    return file.result == "deleted" and not file.moved_to
 
 
 def _ask_agent(call: UndoCall, report: UndoReport, found: WaysOn) -> str:

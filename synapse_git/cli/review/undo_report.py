@@ -7,9 +7,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.changes.turns import review
 from synapse_git.changes.undo.request import Done, Left, Outcome, Request, Unstaged, Updated
 from synapse_git.changes.undo_key import absence, reasons
-from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
@@ -60,7 +61,17 @@ class UndoReport(NamedTuple):
             what = reasons.all_quoted(chosen, self.request.writer)
         if self.outcome.changes:
             return f"a part of {what}, at {texts.few([offer.place for offer in self.outcome.changes])}"
+        if self.request.pathspecs and self._done and self._has_other_files(chosen):
+            return f"a part of {what}"
         return what
+
+    def _has_other_files(self, chosen: Sequence[Turn]) -> bool:
+        undone = {file.path for file in self._done}
+        for turn in chosen:
+            for stored in review.entries_of(self.work.store, self.request.writer, turn.start, turn.end):
+                if not (stored.entry.ignored or stored.path in undone or matches(stored.path, self.request.pathspecs)):
+                    return True
+        return False
 
     def places(self, left: Sequence[Left]) -> list[str]:
         """Each place with the reason why it stays."""
@@ -131,6 +142,8 @@ class UndoReport(NamedTuple):
         return f"  {name}: {self._result(file)}"
 
     def _result(self, file: Done) -> str:
+        if file.moved_to:
+            return f"moved back to {repo_paths.show(file.moved_to)}"
         if file.conflict_markers:
             return "undone; its conflict markers are back"
         if file.result != "modified":

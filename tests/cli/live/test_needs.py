@@ -44,7 +44,7 @@ def test_c_commits_only_the_selected_turn(box, claude):
     assert box.done("git", "show", "--format=", "--name-only").split() == ["one.txt"]
 
 
-def test_an_undo_that_is_refused_is_not_offered(box, claude):
+def test_an_undo_asks_about_the_later_turn_in_its_way(box, claude):
     agent = claude("first")
     for path, text in (("tax.py", "def rate():\n    return 1\n"), ("bill.py", "from tax import rate\n")):
         agent.event("UserPromptSubmit", prompt=f"Write {path}")
@@ -52,8 +52,9 @@ def test_an_undo_that_is_refused_is_not_offered(box, claude):
     with live_view(box, LINES="30") as type_until:
         type_until("", "Turn 1")
         type_until("\tjj", "▶ Turn 1")
-        shown = type_until("u", "Press Enter")
-    assert "Cannot undo" in shown and "[y/N]" not in shown
+        shown = type_until("u", "[y/a/N]")
+        type_until("\n", "Press Enter")
+    assert "bill.py:1 | from tax import rate" in shown and (box.cwd / "tax.py").exists()
 
 
 def test_an_undo_is_previewed_cancelled_and_done_without_leaving_the_view(box, claude):
@@ -65,5 +66,5 @@ def test_an_undo_is_previewed_cancelled_and_done_without_leaving_the_view(box, c
         shown += type_until("y\x1b", "Cancelled")
         assert (box.cwd / "long.txt").exists()
         shown += type_until("u", "[y/N]") + type_until("y\n", "Press Enter")
-    assert "synapse-git recover" in shown and "\x1b[?1049l" not in shown
+    assert "synapse-git redo" in shown and "\x1b[?1049l" not in shown
     assert not (box.cwd / "long.txt").exists()

@@ -128,6 +128,8 @@ class Ties:
         if tie.reason == "unverified":
             return Left(tie.path, "unverified", detail=tie.detail)
         builders = frozenset(map(hunks.real_writer, tie.kept))
+        if tie.line == 1 and not cut.paths.base:
+            tie = tie._replace(line=_first_line_by(cut, tie.kept))
         texts = _texts_at(cut, tie.line)
         if turns := self._choice.turns:
             is_replayed = tie.path in self._draft.cuts and LATER not in builders
@@ -163,6 +165,14 @@ def _first_change(draft: Draft) -> float:
         if step.state and path not in draft.earlier:
             times.append(step.state.since)
     return min(times, default=0.0)
+
+
+def _first_line_by(cut: Cut, builders: Writers) -> int:
+    """All of a new file is one change, so a tie begins at its top. The builders' edit says more."""
+    for number, index in enumerate(cut.whole.indexes, 1):
+        if cut.lines[index].added_by & builders:
+            return number
+    return 1
 
 
 def _texts_at(cut: Cut, number: int) -> list[bytes]:

@@ -48,7 +48,10 @@ def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
 
 def _done(plan: Plan, step: Step, result: Result, copy: Copy, writers: Sequence[str] | None = None) -> Done:
     path, is_committed = step.path, step.is_committed and result != "clean"
-    return Done(path, result, is_kept(copy), writers, path in plan.guessed, path in plan.with_markers, is_committed)
+    moved_to = step.moves_to if result == "deleted" and step.moves_to != path else ""
+    return Done(
+        path, result, is_kept(copy), writers, path in plan.guessed, path in plan.with_markers, is_committed, moved_to
+    )
 
 
 def _result(work: Work, path: str) -> Result:

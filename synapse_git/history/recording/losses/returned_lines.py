@@ -315,6 +315,8 @@ def _is_reversed(stored: Stored, draft: Draft) -> bool:
     state, one = stored.entry.undone, draft.reading
     if state is None or stored.path != draft.path or state.base != one.base_key:
         return False
+    if stored.entry.at_head not in (None, one.base_key):  # the state of a file that was clean names no base
+        return False
     return _has_content(draft, state.copy) and git_mode(state.copy.mode) == git_mode(one.mode)
 
 

@@ -1,0 +1,45 @@
+"""Wishes that cut across an undo: one of its turns or files, or its reversal after a commit."""
+
+LIMIT = r"printf 'def limit():\n    name = 1\n    size = 10\n    return size\n' >limit.py"
+
+
+def test_after_you_commit_an_undo_a_redo_gives_each_line_its_writer(talk):
+    talk.turn("limit", LIMIT, ("a", "line 2", "AGENT"))
+    talk.save("limit.py", "    size = 10", "    size = 25")
+    talk.by_hand("git add -A; git commit -qm limit")
+    talk.press("undo", "--committed", "--with-corrections")
+    talk.by_hand("git commit -qam 'no limit'")
+    talk.agent.heard_by_next_call()
+    talk.press("redo", "1")
+    yours, agents = talk.press("diff", "you"), talk.press("diff", "claude-1")
+    assert "+    size = 25" in yours and "AGENT" not in yours and "+def" not in yours
+    assert "-line 2\n+AGENT" in agents and "+def limit" in agents
+    assert "the user changed a" not in talk.agent.heard_by_next_call()
+    talk.follow(talk.press("undo", code=1))
+    assert talk.box.done("git", "status", "-s") == ""
+
+
+def test_one_turn_of_an_undo_comes_back_if_it_can_stand_alone(talk):
+    talk.turn("limit", LIMIT)
+    talk.save("limit.py", "    size = 10", "    size = 25")
+    talk.turn("double", ("limit.py", "    return size", "    return 2 * size"), ("a", "line 2", "LATER"))
+    shown = talk.answering("y", "undo", "1")
+    assert "3 |     size = 25" in shown and "4 |     return 2 * size" in shown and "name = 1" not in shown
+    assert "cannot come back without turn 1" in talk.press("redo", "2", code=1)
+    assert talk.box.done("git", "status", "-s") == ""
+    assert talk.press("redo", "1").split("\n")[1:] == ["  limit.py", ""]
+    assert (talk.changed("limit.py")[2:], talk.changed()) == (["    size = 25", "    return size"], [])
+    refusal = talk.press("undo", "claude-1", code=1)
+    assert "limit.py:3" in refusal
+    talk.follow(refusal)
+    assert talk.box.done("git", "status", "-s") == ""
+
+
+def test_some_files_come_back_and_a_renamed_one_under_either_name(talk):
+    talk.turn("tidy", "mv sub/b c", ("a", "line 2", "NEW"))
+    assert "c: moved back to sub/b" in talk.press("undo")
+    assert "a part of turn 1" in talk.press("redo", "1", "--", "sub")
+    assert talk.box.done("git", "status", "-s") == " D sub/b\n?? c\n"
+    talk.press("redo")
+    assert "a part of turn 1" in talk.press("undo", "--", "a")
+    assert "synapse-git diff 1\n" in talk.press("turns")
