@@ -16,6 +16,7 @@ from synapse_git.history.lines import line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
 from synapse_git.history.recording.checkout.reading import has_content
+from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.file_owners import Owned, Ownership
 from synapse_git.history.storage.records import Entry, FileState
@@ -176,7 +177,9 @@ class TurnWork(Work):
     def _writer(self, stored: Stored | None) -> Writer:
         if stored is None or stored.entry.undone:
             return PERSON
-        if not review.is_by(self.agent, stored.entry):
+        # A rewind is in no turn, but its changes are the agent's, so a commit takes them with the turn before it.
+        is_own_rewind = stored.entry.reason == REWIND and stored.entry.writer.may_be(self.agent)
+        if not (is_own_rewind or review.is_by(self.agent, stored.entry)):
             return stored.entry.author
         for turn in self._turns:
             if turn.start <= stored.entry.at < turn.end:

@@ -22,6 +22,7 @@ from synapse_git.changes.work.checkout_work import Blob, is_called
 from synapse_git.changes.work.patches import FileStat, Sides
 from synapse_git.history.lines import line_matching
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.storage import thinning, turns
 from synapse_git.history.storage.records import LOST_IN_GIT, Entry
 from synapse_git.history.storage.store import Store, Stored
@@ -120,7 +121,12 @@ def is_by(agent: str, entry: Entry) -> bool:
     """Is it the work of ``agent`` or its subagents, for certain? An undo, and what Git moved, is nobody's."""
     writer = entry.author
     is_own = bool(writer.agents) and not writer.is_doubtful and all(is_called(name, agent) for name in writer.agents)
-    return is_own and writer.how != "git" and not entry.is_by_key and entry.reason not in LOST_IN_GIT
+    return is_own and writer.how != "git" and _is_in_a_turn(entry) and entry.reason not in LOST_IN_GIT
+
+
+def _is_in_a_turn(entry: Entry) -> bool:
+    """An undo, a redo and a rewind take turns out or bring them back, and are not part of one."""
+    return not entry.is_by_key and entry.reason != REWIND
 
 
 def entries_of(store: Store, agent: str, start: float, end: float) -> list[Stored]:
@@ -201,7 +207,7 @@ class TurnReview:
             for stored in self._store.entries_naming(agent, turn.start, turn.end):
                 root, entry = self._roots.get(stored.worktree), stored.entry
                 may_be_own = any(is_called(name, agent) for name in entry.writer.agents)
-                if root and may_be_own and not entry.is_by_key and (wanted is None or wanted(root, stored.path)):
+                if root and may_be_own and _is_in_a_turn(entry) and (wanted is None or wanted(root, stored.path)):
                     by_root[root][turn].append(stored)
         parts = defaultdict[Turn, list[TurnPart]](list)
         for root in sorted(by_root, key=lambda root: (root != self._tree.root, root)):

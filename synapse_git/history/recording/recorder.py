@@ -192,7 +192,7 @@ class Recorder:
                 found.append((reading, cause))
         found = [(reading, mixed.cause(reading, cause)) for reading, cause in found]
         drafts = []
-        for reading, cause in moved_files.with_doubt_about_new_names(found):
+        for reading, cause in moved_files.with_doubt_about_new_names(rewinds.without_renames(found)):
             steps = shares.divided(reading, cause, self.store.blobs, reader)
             for step in steps[:-1]:
                 yield save_earlier(reading, *step)

@@ -37,6 +37,20 @@ def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading,
     return cause
 
 
+def without_renames(found: Sequence[tuple[Reading, Cause]]) -> list[tuple[Reading, Cause]]:
+    """A file that the person has renamed is missing, as before the turn that created it. That is no rewind."""
+    arrivals = {}
+    for reading, cause in found:
+        if reading.blob and cause.writer == PERSON and not (reading.old or reading.base):
+            arrivals[reading.blob] = cause
+    result = []
+    for reading, cause in found:
+        if cause.reason == REWIND and reading.old and not reading.mode:
+            cause = arrivals.get(reading.old.copy.blob, cause)
+        result.append((reading, cause))
+    return result
+
+
 def _may_be_a_checkpoint(store: Store, worktree: int, tree: WorkingTree, reading: Reading) -> bool:
     """A file that Git has made clean was discarded or committed."""
     old = reading.old
