@@ -50,6 +50,7 @@ def about_obstacles(call: UndoCall, request: Request, *, passes_an_answer: bool)
         _mention_guesses(request, plan)
         if not confirmation.confirm(f"Undo {report.subject}, in {output.listed(paths)}?"):
             raise Declined
+        _check_unchanged(call, request, plan)
         return request
     return _about_guesses(call, request, plan)
 
@@ -60,7 +61,10 @@ def about_your_saves(call: UndoCall, request: Request) -> Request:
     request = _about_guesses(call, request, plan)
     if doubtful := [place for place in plan.left if place.why == "doubtful"]:
         output.message("\n".join(UndoReport(call.context, call.work, request, plan).places(doubtful)))
+        wider = request._replace(with_doubtful=True)
+        wider_plan = call.plan(wider)
         request = request._replace(with_doubtful=confirmation.confirm("Undo these changes too?"))
+        _check_unchanged(call, wider, wider_plan)
     return request
 
 
@@ -131,10 +135,17 @@ def _choose_way(call: UndoCall, report: UndoReport, found: WaysOn) -> Request:
         raise Declined(_ask_agent(call, report, found), exit_status=0)
     if way is None or answer != "y":
         raise Declined
-    # The yes covers the lines that were shown, and no others.
-    if call.plan(way.request).preview != way.plan.preview:
-        raise Declined("The files were edited while you were asked. Nothing was changed. Run it again.")
+    _check_unchanged(call, way.request, way.plan)
     return way.request
+
+
+def _check_unchanged(call: UndoCall, request: Request, shown: Outcome) -> None:
+    """An answer covers only what was planned before the question. Raises: Declined."""
+    plan = call.plan(request)
+    if plan.turns != shown.turns:
+        raise Declined("A new turn began while you were asked. Nothing was changed. To see it: synapse-git turns")
+    if plan.preview != shown.preview:
+        raise Declined("The files were edited while you were asked. Nothing was changed. Run it again.")
 
 
 def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
@@ -185,7 +196,9 @@ def _about_guesses(call: UndoCall, request: Request, plan: Outcome) -> Request:
         if offer.path in guessed:
             undo_patch.show(offer, call.context.env)
     _mention_guesses(request, plan)
-    return request._replace(only_sure=not confirmation.confirm("Undo these changes too?"))
+    takes_guesses = confirmation.confirm("Undo these changes too?")
+    _check_unchanged(call, request, plan)
+    return request._replace(only_sure=not takes_guesses)
 
 
 def _mention_guesses(request: Request, plan: Outcome) -> bool:

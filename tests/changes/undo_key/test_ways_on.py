@@ -86,3 +86,14 @@ def test_ranges_of_turns_ask_too_and_a_turn_comes_back_by_its_number(talk):
     talk.by_hand("git commit -qam work; git config synapse.guard.showTask false")
     assert "wish" not in talk.answering("y", "undo", "2-")
     assert talk.changed() == ["ONE"]
+
+
+def test_a_yes_covers_no_save_and_no_turn_that_came_during_the_question(talk):
+    talk.box.write("tidy.sh", "perl -pi -e 's/line 5/size = 10/' a\n")
+    talk.by_hand("git add . && git commit -qm script")
+    talk.turn("tidy up", "sh tidy.sh a")
+    talk.answering("y", "undo", "--last", meanwhile=lambda: talk.turn("next", ("sub/b", "line 2", "half = 5")))
+    assert (talk.changed(), talk.changed("sub/b")) == (["size = 10"], ["half = 5"])
+    talk.turn("why so?")
+    talk.answering("y", "undo", "--with-corrections", meanwhile=lambda: talk.save("sub/b", "half = 5", "half = 6"))
+    assert talk.changed("sub/b") == ["half = 6"]
