@@ -105,7 +105,11 @@ class TurnWork(Work):
             return True
         if any(owner.is_doubtful for owner in recorded.owners):
             return True
-        return any(run.corrects or (run.added_by and run.removed_by) for run in recorded.state.ownership.runs or ())
+        for run in recorded.state.ownership.runs or ():
+            is_added_and_removed = run.added_by and run.removed_by
+            if run.corrects or is_added_and_removed:
+                return True
+        return False
 
     def _relabelled(self, path: str, state: FileState) -> FileState:
         key = (path, state.base, state.copy.blob)

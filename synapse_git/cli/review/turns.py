@@ -109,7 +109,8 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
     if not all(summary.is_complete for summary in summaries):
         output.result("* The history may have dropped some of this turn's changes.")
     if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
-        name = [] if agents == [agent or last.agent] else [agent or last.agent]
+        shown_agent = agent or last.agent
+        name = [] if agents == [shown_agent] else [shown_agent]
         output.message(f"To see one: {CommandLine(['diff', *name, str(last.number)], (), context.directory_option)}")
 
 

@@ -28,7 +28,12 @@ def confirmed(archive: Archive, root: str, files: Sequence[PendingRecovery]) -> 
             for place in {lost.root, root}:  # it may have been lost in another worktree
                 with suppress(CheckoutError):  # `recover` cannot write this file either
                     possible.update(map(PendingRecovery.of, _ways_back(reversals, lost._replace(root=place))))
-    return [file for file in files if file in possible or (not file.entries and _is_saved_version(archive, file))]
+    accepted = []
+    for file in files:
+        names_no_loss = not file.entries
+        if file in possible or (names_no_loss and _is_saved_version(archive, file)):
+            accepted.append(file)
+    return accepted
 
 
 def _named_losses(archive: Archive, files: Sequence[PendingRecovery]) -> list[Version]:

@@ -301,7 +301,9 @@ class Lineages:
 
         # If a rename is committed at once, the new file is never seen missing. Then only its content tells.
         equal = self._arrivals_by_blob.get(old.blob, ())
-        exact = [stored for stored in equal if (is_committed or _is_creation(stored.entry)) and may_follow(stored)]
+        exact = list(filter(may_follow, equal))
+        if not is_committed:
+            exact = [stored for stored in exact if _is_creation(stored.entry)]
         if exact:
             return min(exact, key=lambda stored: _distance(stored, deletion))
         candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]

@@ -226,9 +226,9 @@ class TurnFile:
 
     def _is_from_git(self) -> bool:
         """Git's version stands in for each one that was clean, since the history has no copy of those."""
-        return self._may_be_committed or any(
-            change.before.in_git or change.after.in_git for change in self._lineage.changes
-        )
+        if self._may_be_committed:
+            return True
+        return any(change.before.in_git or change.after.in_git for change in self._lineage.changes)
 
     def _is_creation_undone(self, others: Writers) -> bool:
         """Is the file new, and have undos taken the lines with which it was created?"""
