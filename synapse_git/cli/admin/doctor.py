@@ -131,7 +131,7 @@ def _findings(context: Context, *, with_trial: bool = False) -> Iterator[Finding
 
 
 def _nothing_guarded(env: Mapping[str, str]) -> Finding:
-    what, gap = "no repository is guarded", "nothing is guarded yet"
+    what, gap = "no repository is protected", "nothing is protected yet"
     if setup_scope.is_set_up(env):
         return Finding(None, f"{what}. One will be when an agent first works in it", gap=gap)
     return Finding(None, what, "synapse-git setup", gap=gap)
@@ -350,7 +350,7 @@ def _watchers(known: Sequence[Mapping[str, Any]], seen: Mapping[str, object]) ->
         if root in seen and watch["copies"]:
             yield Finding(None, f"unfinished work in {root} could not be recovered if it were lost: {watch['copies']}")
         if root in seen and item["agents"] and watch["state"] == "live":
-            yield Finding(True, f"the watcher sees every change in {root}")
+            yield Finding(True, f"the hub sees every change in {root}")
         elif root in seen and item["agents"]:
             how = "may see changes late" if watch["state"] == "degraded" else "does not run"
             yield Finding(None, f"the watcher in {root} {how}: {watch['reason']}")

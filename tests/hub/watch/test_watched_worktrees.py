@@ -61,7 +61,7 @@ def test_doctor_and_status_tell_what_covers_a_worktree_now(box, repo):
     claim(box, "ana", "src", task="t1")
     until(lambda: is_live(box))
     assert worktree(box)["layers"] == ["guard", "tools", "watcher"]
-    assert f"the watcher sees every change in {repo}" in box.synapse("doctor").out
+    assert f"the hub sees every change in {repo}" in box.synapse("doctor").out
     launcher = box.home / ".local/share/synapse-git/agent-hook"
     text = launcher.read_text()
     launcher.write_text(text.replace("python='", "python='/gone"))

@@ -41,7 +41,7 @@ def _undo_and_redo(you: Actor, agent: Actor) -> list[Scene]:
 
 
 def _refused_commit(you: Actor, first: Actor, second: Actor) -> list[Scene]:
-    heading = "2. A second agent claims a file. The first cannot commit that file, and commits its own line."
+    heading = "2. A second agent claims a file. The first one can then commit only its own work."
     return [
         Scene(second, f"synapse-git claim {GUIDE} -t guide", shows=True, heading=heading),
         Scene(second, edit=Edit("How to log in", "How to sign in", GUIDE)),
