@@ -104,8 +104,6 @@ class WebPage:
             await answer(scope, receive, send)
 
     async def _answer(self, request: Request) -> Response:
-        from synapse_hub.api.page import actions, queries  # the hub starts sooner without them
-
         if not _is_from_page(request):
             return PlainTextResponse("This is for the page itself.\n", 403)
         if await asyncio.to_thread(_of_another_user, request.client.port if request.client else 0, self._port):
@@ -116,6 +114,8 @@ class WebPage:
         visit = self._visits.get(folder)
         if visit is None or not _is_same(request.cookies.get(_COOKIE, ""), visit.cookie):
             return PlainTextResponse(_OLD, 403)
+        from synapse_hub.api.page import actions, queries  # the hub starts sooner without them
+
         if request.method == "GET":
             if name == "live":
                 return responses.stream(self._live())
