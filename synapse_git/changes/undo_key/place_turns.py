@@ -87,8 +87,31 @@ def _summaries(work: Work, some: Sequence[Turn], pathspecs: Sequence[str]) -> li
     return [summary for summary in summaries if summary.parts]
 
 
-def _writers_of_lines(work: Work, some: Sequence[Turn], lines: LineRange) -> set[Turn]:
-    """Each line has one turn: the last that wrote it as it is, or else the last that wrote what it was edited from."""
+def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -> bool:
+    """Has the person changed one of these lines after one of ``writers`` wrote it? A new layout does not count."""
+    now, edits = _present_and_edits(work, writers, lines)
+    rows = set[int]()
+    for edit in edits:
+        rows.update(row for row in _rows_edited_since(set(), edit, now) if lines.first <= row + 1 <= lines.last)
+    for edit in edits:
+        rows -= _rows_written(edit, now)
+    if not rows:
+        return False
+    versions = FileVersions(work.store, work.tree)
+    for stored in work.store.entries_of(work.worktree, lines.path):
+        entry = stored.entry
+        if entry.at < writers[0].start or entry.writer.agents or entry.is_by_key or entry.was_by_git:
+            continue
+        change = versions.change(stored)
+        old, new = versions.load(change.before), versions.load(change.after)
+        if old and new and old.mode:
+            save = _Edit(writers[0], _without_layout(old.content), _without_layout(new.content))
+            if rows & _rows_written(save, now):
+                return True
+    return False
+
+
+def _present_and_edits(work: Work, some: Sequence[Turn], lines: LineRange) -> tuple[list[bytes], list[_Edit]]:
     try:
         now = _without_layout(files.read(work.tree.full(lines.path), HISTORY_MAX_FILE_BYTES))
     except OSError as error:
@@ -97,6 +120,12 @@ def _writers_of_lines(work: Work, some: Sequence[Turn], lines: LineRange) -> set
     for summary in _summaries(work, some, with_earlier_names(work, [lines.path])):
         for part in summary.parts:
             edits += [_edit(summary.turn, sides, lines.path) for sides in part.sides]
+    return now, edits
+
+
+def _writers_of_lines(work: Work, some: Sequence[Turn], lines: LineRange) -> set[Turn]:
+    """Each line has one turn: the last that wrote it as it is, or else the last that wrote what it was edited from."""
+    now, edits = _present_and_edits(work, some, lines)
     rows = set(range(lines.first - 1, min(lines.last, max(len(now), 1))))
     # Blank lines and lone brackets are often a formatter's, so the lines with words decide.
     with_words = {row for row in rows if now and line_matching.is_significant(now[row])}

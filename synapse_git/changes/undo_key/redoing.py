@@ -13,12 +13,11 @@ from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.model.steps import Step
 from synapse_git.changes.undo.request import Request
 from synapse_git.changes.undo.undoing import RequireYes
-from synapse_git.changes.undo_key import redo_owners, standing_undos
+from synapse_git.changes.undo_key import redo_order, redo_owners, redo_renames, standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone, RedoRequest
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
 from synapse_git.changes.work import patches, worktree_files
 from synapse_git.changes.work.checkout_work import Blob, Work, matches
-from synapse_git.history.lines import line_matching, same_file
 from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import git_mode
@@ -55,7 +54,7 @@ def redo(
     undo = undo._replace(entries=_chosen_entries(work, undo, request.pathspecs))
     writes, blocked = _plan(work, undo, later)
     if blocked:
-        return Redone(blocked=blocked, first=_newest_in(later, [file.path for file in blocked])), []
+        return Redone(blocked=blocked, first=_first_to_reverse(work, undo, later, blocked)), []
     paths = sorted(write.version.path for write in writes)
     if request.dry_run:
         return Redone(paths, patch=_patch(work, writes)), []
@@ -84,31 +83,35 @@ def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) ->
     for other in undo.entries:
         if matches(other.path, pathspecs):
             continue
-        if any(_is_rename(versions, other, stored) or _is_rename(versions, stored, other) for stored in named):
-            chosen.append(other)
+        for stored in named:
+            if redo_renames.is_rename(versions, other, stored) or redo_renames.is_rename(versions, stored, other):
+                chosen.append(other)
+                break
     return chosen
 
 
-def _is_rename(versions: FileVersions, deletion: Stored, creation: Stored) -> bool:
-    deleted, created = versions.change(deletion), versions.change(creation)
-    if deleted.after.mode or created.before.mode:
-        return False
-    old, new = versions.load(deleted.before), versions.load(created.after)
-    if old is None or new is None:
-        return False
-    return old == new or same_file.is_same(
-        line_matching.split(old.content or b""), line_matching.split(new.content or b"")
-    )
+def _first_to_reverse(work: Work, undo: StandingUndo, later: Sequence[StandingUndo], blocked: Sequence[Blocked]) -> str:
+    """The id of a later undo that is in the way and can be reversed now. '' if reversing those would not help."""
+    needed = redo_order.needed_before(work, undo, later, {file.path for file in blocked})
+    if not needed:
+        return ""
+    first = needed[0]
+    newer = later[: later.index(first)]
+    _, also_blocked = _plan(work, first, newer)
+    if also_blocked:
+        return _first_to_reverse(work, first, newer, also_blocked)
+    return first.id
 
 
 def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tuple[list[_Write], list[Blocked]]:
     reversals = Reversals(work.store, work.tree.objects)
+    renamed = redo_renames.with_later_edits(work, undo, later)
     writes, blocked = [], []
     for stored in undo.entries:
         taken = versions.before(work.store, work.tree.root, stored)
         try:
             if not reversals.is_back(taken):
-                writes.append(_plan_file(work, reversals, taken, undo))
+                writes.append(_plan_file(work, reversals, taken, undo, renamed.get(taken.path)))
             elif _newest_in(later, [taken.path]):  # the file only looks the same, since more was undone
                 blocked.append(Blocked(taken.path, "a later undo has changed the same lines"))
         except CheckoutError as error:
@@ -118,12 +121,17 @@ def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tupl
     return writes, blocked
 
 
-def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingUndo) -> _Write:
-    """Raises: CheckoutError, with the reason why it cannot come back; OSError."""
+def _plan_file(work: Work, reversals: Reversals, taken: Version, undo: StandingUndo, renamed: Version | None) -> _Write:
+    """``renamed``: the result, if the path is one name of a renamed file that was edited since.
+
+    Raises: CheckoutError, with the reason why it cannot come back; OSError.
+    """
     if not taken.is_kept or taken.copy.outdated:
         raise CheckoutError("no copy of it was kept")
-    result = reversals.of(taken)
+    result = renamed or reversals.of(taken)
     if result is None:
+        if not taken.copy.mode:
+            raise CheckoutError("it has changed since the undo, and the redo would remove it")
         raise CheckoutError("it has changed at the same place since the undo")
     standing = Snapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
     if taken.left and taken.left.mode and not standing.mode:

@@ -34,6 +34,11 @@ class StandingUndo(NamedTuple):
     def paths(self) -> list[str]:
         return sorted(stored.path for stored in self.entries)
 
+    @property
+    def touched_turns(self) -> set[int]:
+        """``turns``, or else those of which it took single hunks."""
+        return set(self.turns or self.entries[0].entry.partly_undone_turns)
+
 
 def find(store: Store, worktree: int | None = None) -> list[StandingUndo]:
     """Newest first, in one worktree or in all."""

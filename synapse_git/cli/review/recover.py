@@ -195,13 +195,18 @@ def _failure_document(context: Context, one: Failure, choice: Sequence[str]) -> 
 
 def _other_ways(context: Context, failed: Sequence[Failure], choice: Sequence[str]) -> list[str]:
     """Advice for files that cannot be merged. Replacing one may revert others' work, so no agent is told to."""
-    paths = [one.version.full for one in failed if one.is_unmergeable]
+    unmergeable = [failure.version for failure in failed if failure.is_unmergeable]
+    paths = [version.full for version in unmergeable]
     if not paths:
         return []
     # Each file is named, however many there are: their directory may have other losses.
-    command = " ".join(["synapse-git recover", *map(_typed, paths), *map(texts.shell, choice)])
-    ways = [f"To merge by hand, write the saved version beside the present one: {command} --beside"]
+    ways = []
+    # A deletion has no content to write beside the file.
+    if with_content := [version.full for version in unmergeable if version.copy.mode]:
+        command = " ".join(["synapse-git recover", *map(_typed, with_content), *map(texts.shell, choice)])
+        ways.append(f"To merge by hand, write the saved version beside the present one: {command} --beside")
     if not agent_names.by_agent(context.env):
+        command = " ".join(["synapse-git recover", *map(_typed, paths), *map(texts.shell, choice)])
         ways.append(f"To back up the present one and replace all of it: {command} --force")
     return ways
 

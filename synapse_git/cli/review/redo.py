@@ -27,6 +27,8 @@ from synapse_git.cli.review.undo_questions import Declined
 from synapse_git.cli.review.undo_report import limited
 from synapse_git.history.storage import turns, versions
 
+_MAX_ADVISED_COMMANDS = 2
+
 
 @click.command(cls=work_access.WriterCommand)
 @click.argument("undo_id", metavar="[ID|TURN]", required=False, type=text)
@@ -84,7 +86,8 @@ def _carry_out(context: Context, work: Work, name: str | None, typed: CommandLin
         output.message("\n".join(_refusal(context, work, undo, redone, typed)))
     else:
         subject = _subject(context, work, undo)
-        if pathspecs and len(redone.paths) < len(undo.paths):
+        is_part_already = undo.touched_turns and not undo.turns
+        if pathspecs and len(redone.paths) < len(undo.paths) and not is_part_already:
             subject = f"a part of {subject}"
         _print(context, work, subject, redone, dry_run=dry_run)
     return 0 if redone.paths else EXIT_REFUSED
@@ -123,7 +126,7 @@ def _named(context: Context, undos: Sequence[StandingUndo], name: str, typed: Co
     for undo in undos:
         if undo.id == name:
             return undo
-        if name in map(str, undo.turns) and actor in ("", undo.writer):
+        if name in map(str, undo.touched_turns) and actor in ("", undo.writer):
             by_writer.setdefault(undo.writer, undo)
     if not by_writer:
         raise Declined(f"Nothing to redo: {texts.said(name)} names no undo that stands in this repository.")
@@ -180,8 +183,9 @@ def _document(undo: StandingUndo, answer: Mapping[str, Any], *, dry_run: bool) -
 
 
 def _subject(context: Context, work: Work, undo: StandingUndo) -> str:
-    if undone := [turn for turn in turns.of(work.store, undo.writer) if turn.number in undo.turns]:
-        return reasons.all_quoted(undone, undo.writer)
+    if undone := [turn for turn in turns.of(work.store, undo.writer) if turn.number in undo.touched_turns]:
+        quoted = reasons.all_quoted(undone, undo.writer)
+        return quoted if undo.turns else f"a part of {quoted}"
     return f"changes by {work_access.called(context, undo.writer)}"
 
 
@@ -208,7 +212,19 @@ def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, t
     lines += limited([f"  {repo_paths.show(path)}: {why}" for path, why in redone.blocked])
     if redone.first:
         lines.append(f"A later undo has changed the same files. Reverse that one first: {typed.adding(redone.first)}")
+    elif _has_edited_name(work, undo):
+        for number in sorted(undo.touched_turns)[:_MAX_ADVISED_COMMANDS]:
+            diff = CommandLine(["diff", undo.writer, str(number)], (), context.directory_option)
+            lines.append(f"To see turn {number}, and bring it back by hand: {diff}")
     else:
         recover = f"synapse-git recover {work_access.typed_path(work.tree.root)} --undo {undo.id}"
         lines.append(f"To bring back what fits, and see how to merge the rest: {recover}")
     return lines
+
+
+def _has_edited_name(work: Work, undo: StandingUndo) -> bool:
+    """Has a file changed that the redo deletes or renames? `recover` goes file by file, and would leave both names."""
+    taken = [versions.before(work.store, work.tree.root, stored) for stored in undo.entries]
+    deleted = [version for version in taken if not version.copy.mode]
+    created = [version for version in taken if version.left and not version.left.mode]
+    return bool(deleted) and not all(version.is_as_left() for version in (*deleted, *created))

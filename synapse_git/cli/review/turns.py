@@ -140,7 +140,17 @@ def _at_places(context: Context, work: Work, recorded: Sequence[Turn], paths: Se
     there, pathspecs, ranges = undo_ranges.parse_for_turns(context, work, paths, recorded)
     if ranges and there is not work:
         output.message(f"In the worktree {work_access.typed_path(there.tree.root)}:")
-    return place_turns.find(there, recorded, pathspecs, ranges)
+    found = place_turns.find(there, recorded, pathspecs, ranges)
+    for lines in ranges:
+        if found and not context.json and place_turns.is_edited_by_person(there, found, lines):
+            place = f"{repo_paths.show(lines.path)}:{lines.first}"
+            if lines.last != lines.first:
+                place += f"-{lines.last}"
+            if work_access.acting_agent(context):
+                output.message(f"The user has changed {place} since an agent wrote it.")
+            else:
+                output.message(f"You have changed {place} since an agent wrote it.")
+    return found
 
 
 def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> list[_TurnRow]:

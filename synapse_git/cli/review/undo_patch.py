@@ -61,6 +61,8 @@ def choose(offers: Sequence[Offer], env: Mapping[str, str]) -> list[Offer]:
 
 def _split(offer: Offer) -> list[Offer]:
     """The paragraphs among its added lines or, if it is one paragraph, its lines. Each has the blank lines above it."""
+    if offer.whole:
+        return []
     text_at = dict(enumerate((line[1:].strip() for line in offer.diff if line.startswith("+")), offer.first))
     for by_line in (False, True):
         runs: list[list[int]] = []

@@ -77,6 +77,8 @@ def _about_named_lines(call: UndoCall, request: Request, plan: Outcome) -> Reque
     if is_committed:
         request = request._replace(committed=True)
         plan = call.plan(request)
+    if plan.refused and not plan.changes:
+        return _about_lines_of_new_file(call, request, is_committed=is_committed)
     parts = _named_parts(request, plan)
     if parts == list(plan.changes) or any(place.why != "built_on" for place in plan.left):
         return None
@@ -84,8 +86,7 @@ def _about_named_lines(call: UndoCall, request: Request, plan: Outcome) -> Reque
     narrow = request._replace(changes=[part.id for part in parts])
     if call.plan(narrow._replace(force=False)).refused:
         return None
-    report = UndoReport(call.context, call.work, request, plan._replace(changes=()))
-    output.message(f"That is part of a larger change in {report.subject}:")
+    output.message(f"That is part of this larger change, from {_whole_subject(call, request, plan)}:")
     for offer in plan.changes:
         undo_patch.show(offer, call.context.env)
     if is_committed:
@@ -100,6 +101,31 @@ def _about_named_lines(call: UndoCall, request: Request, plan: Outcome) -> Reque
     if plan.refused:
         return None
     return request._replace(changes=[offer.id for offer in plan.changes])
+
+
+def _about_lines_of_new_file(call: UndoCall, request: Request, *, is_committed: bool) -> Request | None:
+    """Offer just the named lines of a file that the turn created. None if they cannot go alone. Raises: Declined."""
+    listing = call.run(request._replace(lists_changes=True)).outcome
+    parts = _named_parts(request, listing)
+    if not parts or listing.left:
+        return None
+    narrow = request._replace(changes=[part.id for part in parts])
+    plan = call.plan(narrow._replace(force=False))
+    if plan.refused:
+        return None
+    output.message(f"That is part of a new file, from {_whole_subject(call, request, plan)}:")
+    for part in parts:
+        undo_patch.show(part, call.context.env)
+    if is_committed:
+        output.message("This is committed. What you choose is taken out as an uncommitted change.")
+    _mention_guesses(request, plan)
+    if not confirmation.confirm(f"Undo only {texts.few([part.place for part in parts])}?"):
+        raise Declined
+    return narrow
+
+
+def _whole_subject(call: UndoCall, request: Request, plan: Outcome) -> str:
+    return UndoReport(call.context, call.work, request._replace(pathspecs=()), plan._replace(changes=())).subject
 
 
 def _named_parts(request: Request, plan: Outcome) -> list[Offer]:

@@ -120,6 +120,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``deliberate``: the removal is that of the person's lines, by an edit that quoted them. It is kept, but is no loss.
     ``places``: for an undo that divided a text, where it changed it. Among equal lines a diff could only guess that.
     ``undone_turns``: for the undo of turns, the agent and the number of each.
+    ``partly_undone_turns``: their numbers instead, if it took only some of their changes out of this file.
     ``moved``: Git only moved lines, so the change is in no turn.
     ``discarded_by_move``: HEAD moved to other commits, and the writer's part is only that all of ``before`` is gone.
     ``unnamed``: work was lost when an agent's command reset or deleted the file without naming it.
@@ -157,6 +158,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     unnamed: bool = False
     correction: bool = False
     by_hooks: bool = False
+    partly_undone_turns: tuple[int, ...] = ()
 
     @property
     def kind(self) -> EntryKind:

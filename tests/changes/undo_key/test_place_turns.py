@@ -72,3 +72,10 @@ def test_a_turn_counts_that_adds_a_call_or_wraps_a_line_of_no_other_turn(box):
         repo.begin_turn("ana")
         repo.edit("ana", "a", old, new)
     assert (turns_at(repo, "a:1"), turns_at(repo, "a:3")) == ([2], [3])
+
+
+def test_it_says_that_you_have_changed_the_line_since(talk):
+    talk.turn("cut", ("a", "line 5", "name = 'x'\nreturn h.slice(7);"), "git commit -qam work")
+    talk.save("a", "name = 'x'\nreturn h.slice(7);", '  name = "x"\nreturn h.slice(7).trim();')
+    assert "You have changed a:6 since" in talk.press("turns", "--", "a:6")
+    assert "You have changed" not in talk.press("turns", "--", "a:5")

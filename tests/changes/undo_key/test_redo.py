@@ -168,3 +168,59 @@ def test_a_corrected_line_leaves_no_trace_when_the_correction_goes_along(box):
     assert file.writers == ["you"]
     repo.undo("you")
     assert repo.status() == []
+
+
+def test_a_turns_number_names_the_undo_of_one_of_its_lines(talk):
+    talk.turn("both", ("a", "line 2", "ONE"), ("a", "line 20", "TWO"))
+    talk.press("undo", "--", "a:2")
+    assert 'Redid a part of turn 1 of claude-1 ("both")' in talk.press("redo", "1")
+    assert talk.changed() == ["ONE", "TWO"]
+
+
+def try_redo(repo, undone, actor=""):
+    request = RedoRequest(undone.id, actor)
+    return repo.with_recorder(lambda recorder: redoing.redo(recorder, request, lambda _: Cause()))[0]
+
+
+def test_a_later_undo_is_named_only_if_it_is_what_is_in_the_way(box):
+    repo = three_recorded_turns(box)
+    repo.begin_turn("ana")
+    repo.edit("ana", "a", "size = 25", "size = 26")
+    fourth, third, _ = (repo.undo("ana", turn=number) for number in (4, 3, 2))
+    assert try_redo(repo, fourth).first == third.id
+    repo.edit("you", "a", "line 25", "MINE")
+    for undone in (fourth, third):
+        redone = try_redo(repo, undone)
+        assert redone.blocked and not redone.first
+
+
+@pytest.mark.parametrize(("actor", "end", "is_new"), [("", "\n", True), ("ana", "\r\n", False), ("", "\n", False)])
+def test_your_edit_goes_along_with_a_rename_and_stays_yours(box, actor, end, is_new):
+    text = numbered(30).replace("\n", end)
+    repo = Recorded(box, {"other": "other\n"} if is_new else {"a": text})
+    repo.begin_turn("ana")
+    if is_new:
+        repo.write("ana", "a", text)
+    repo.begin_turn("ana")
+    repo.run("ana", "mv a b")
+    repo.edit("ana", "b", "line 5", "FIVE")
+    undone = repo.undo("ana", turn=2)
+    repo.write("you", "a", f"{text}MINE{end}")
+    assert try_redo(repo, undone, actor).paths == ["a", "b"]
+    assert repo.read("b") == text.replace("line 5", "FIVE") + f"MINE{end}"
+    assert not (box.cwd / "a").exists()
+    yours = repo.synapse("diff", "you")
+    assert "+MINE" in yours and "+FIVE" not in yours and "-line 9" not in yours
+    assert not repo.undo("ana", turn=2).left
+    assert repo.read("a") == f"{text}MINE{end}" and not (box.cwd / "b").exists()
+
+
+def test_a_refused_rename_gets_no_advice_that_leaves_both_names(talk):
+    talk.turn("rename", "mv a c", ("c", "line 5", "FIVE"))
+    undo_id = talk.press("undo").split()[-1]
+    talk.save("a", "line 5", "MINE")
+    said = talk.press("redo", code=1)
+    assert "recover" not in said and "synapse-git diff claude-1 1" in said
+    said = talk.box.synapse("recover", "a", "--undo", undo_id).text
+    assert "--force" in said and "--beside" not in said
+    assert talk.changed() == ["MINE"] and not (talk.root / "c").exists()

@@ -56,8 +56,9 @@ def test_moved_and_edited_lines_are_not_offered_alone(box):
 
 
 def test_a_terminal_is_asked_whether_the_line_or_its_change_is_meant(talk):
-    talk.turn("add three", ("a", "line 5", "line 5\nONE\nTWO\nTHREE"))
+    talk.turn("add three", ("a", "line 5", "line 5\nONE\nTWO\nTHREE"), ("sub/b", "line 2", "OTHER"))
     shown = talk.answering("", "undo", "--", "a:7")
+    assert "larger change, from turn 1" in shown
     assert "add three" in shown and "+THREE" in shown and "Undo only a:7?" in shown
     assert talk.changed() == ["ONE", "TWO", "THREE"]
     talk.answering("y", "undo", "--", "a:7")
@@ -93,3 +94,21 @@ def test_the_question_about_saves_names_the_turn_and_shows_the_lines(talk):
     question = talk.answering("y", "undo", "--", "a:5").partition("[y/N]")[0]
     assert "tidy up" in question and "+FIVE" in question and "If you saved" in question
     assert talk.changed() == []
+
+
+@pytest.mark.parametrize("later", ["nothing", "edit", "commit"])
+def test_one_line_of_a_new_file_is_offered(talk, later):
+    talk.turn("add a view", ends=False)
+    talk.agent.write("view.js", VIEW.replace("{\n", f"{{\n{LOG}"))
+    talk.agent.event("Stop")
+    expected = VIEW
+    if later == "edit":
+        talk.turn("default", ("view.js", "options.root;", "options.root || '.';"))
+        expected = VIEW.replace("options.root;", "options.root || '.';")
+    elif later == "commit":
+        talk.by_hand("git add . && git commit -qm view")
+    talk.press("undo", "--", "view.js:2", code=1)
+    assert "Undo only view.js:2?" in talk.answering("y", "undo", "--", "view.js:2")
+    assert (talk.root / "view.js").read_text() == expected
+    talk.press("redo", "1")
+    assert LOG in (talk.root / "view.js").read_text()

@@ -83,6 +83,8 @@ def test_ranges_of_turns_ask_too_and_a_turn_comes_back_by_its_number(talk):
     talk.press("undo", "1-2")
     assert talk.changed() == ["THREE"]
     talk.press("redo", "2")
+    assert talk.changed() == ["TWO", "THREE"]
+    talk.press("redo", "1")
     talk.by_hand("git commit -qam work; git config synapse.guard.showTask false")
     assert "wish" not in talk.answering("y", "undo", "2-")
     assert talk.changed() == ["ONE"]

@@ -73,6 +73,8 @@ def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
 
 def _leaves_a_fragment(work: Work, choice: Choice, part: FilePart, lines: Sequence[Line]) -> bool:
     """For a file that the turns created: do the later changes need the rest of it?"""
+    if _picks_single_lines(choice, part):
+        return False  # the rest stays, and is checked for ties
     if part.may_be_committed:
         return bool(hunks.remainder(lines, choice.strip).content)
     file = work.file(part.path)
@@ -80,6 +82,16 @@ def _leaves_a_fragment(work: Work, choice: Choice, part: FilePart, lines: Sequen
         return True  # it continues a deleted file
     is_continued = choice.turns is not None and choice.turns.agent in choice.turns.names_of(part.others)
     return is_continued and part.in_head == MISSING and not choice.request.force
+
+
+def _picks_single_lines(choice: Choice, part: FilePart) -> bool:
+    """Are changes chosen one by one, within a range that does not cover the file?"""
+    request = choice.request
+    ranges = [lines for lines in request.lines if lines.path == part.path]
+    if not (ranges and (request.lists_changes or request.changes)):
+        return False
+    count = len(line_matching.split(part.now.content or b""))
+    return all(lines.first > 1 or lines.last < count for lines in ranges)
 
 
 def _go_back(work: Work, part: FilePart, earlier: Earlier, strip: Strip) -> Decision:

@@ -79,7 +79,8 @@ class FileOffers:
         if self._file and not self._writing.raw:
             self._now = Blob(self._file.mode, self._file.content)
         self._target = _target(work, self._writing)
-        if not step.moves_to and any(other.moves_to == self.path for other in draft.steps.values()):
+        is_replaced = not step.moves_to and any(other.moves_to == self.path for other in draft.steps.values())
+        if is_replaced:
             self._target = MISSING  # another file takes its place
         is_ignored = bool(step.state and step.state.ignored)  # its content is never shown
         is_filtered = bool(self._file and self._file.is_filtered)
@@ -90,6 +91,8 @@ class FileOffers:
         if self._is_text and steps.is_text(self._target):
             self._lines = self._line_owners(draft.cuts.get(self.path), writers)
             self.hunks = dict(self._hunks())
+        elif self._is_text and not (self._target.mode or is_replaced):
+            self._lines = self._line_owners(draft.cuts.get(self.path), writers)
         self.whole = self._whole()
 
     @property
@@ -165,7 +168,8 @@ class FileOffers:
         if not self._now.mode:
             return self._offer("deleted")
         if not self._target.mode and self._is_text:
-            return self._offer("new", 1, max(len(self._texts), 1), _marked("+", self._texts))
+            added = tuple(range(1, len(self._texts) + 1)) if self._lines else ()
+            return self._offer("new", 1, max(len(self._texts), 1), _marked("+", self._texts), added)
         if not self._target.mode:
             return self._offer("new")
         if self._target.mode != self._now.mode:

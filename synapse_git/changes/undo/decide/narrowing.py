@@ -33,6 +33,8 @@ def narrowed(files: Sequence[FileOffers], request: Request, draft: Draft, unname
     """
     moves = MoveHalves(files)
     parts = _parts_by_id(files, moves, request.changes)
+    in_new_files = _parts_of_new_files(files, moves, request.lines) if request.lists_changes else {}
+    parts |= {part.id: part for part in in_new_files.values()}
     if request.changes:
         wanted = moves.complete(_by_id(files, set(request.changes) - parts.keys()))
     else:
@@ -52,7 +54,7 @@ def narrowed(files: Sequence[FileOffers], request: Request, draft: Draft, unname
             left=(),  # they were listed with the offers
         )
     else:
-        draft = _with_missed_ranges(files, request.lines, draft)
+        draft = _with_missed_ranges(files, [lines for lines in request.lines if lines not in in_new_files], draft)
     partial = {file.path for file in files if not _is_all(file, chosen[file.path], request, unnamed)}
     draft = draft.without(partial)
     steps, cuts, obstacles = dict(draft.steps), dict(draft.cuts), list(draft.obstacles)
@@ -94,6 +96,19 @@ def _parts_by_id(files: Sequence[FileOffers], moves: MoveHalves, ids: Sequence[s
         if part is None:
             raise UsageError(f"those lines cannot be undone without the rest of {hunk.place}. Nothing was undone")
         parts[found[0]] = part
+    return parts
+
+
+def _parts_of_new_files(
+    files: Sequence[FileOffers], moves: MoveHalves, ranges: Sequence[LineRange]
+) -> dict[LineRange, Offer]:
+    """A new file has no hunks, so a range within it is offered as it is."""
+    whole_files = {file.path: moves.labelled(file.whole) for file in files if file.whole}
+    parts = {}
+    for lines in ranges:
+        whole = whole_files.get(lines.path)
+        if whole and not lines.chooses(whole) and (part := whole.part(lines.first, min(lines.last, whole.last))):
+            parts[lines] = part
     return parts
 
 

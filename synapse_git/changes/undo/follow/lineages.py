@@ -21,7 +21,7 @@ from synapse_git.changes.undo.follow.changed_files import ChangedFiles
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import same_file
-from synapse_git.history.storage.records import Entry, EntryKind
+from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL, Entry, EntryKind
 from synapse_git.history.storage.store import Stored
 from synapse_git.repo import lfs, refs
 from synapse_git.repo.committed_renames import CommittedRenames
@@ -61,11 +61,15 @@ class Lineage(NamedTuple):
     def lasting_renames(self) -> list[Rename]:
         """Those since the last one that `stays_in_head`, without any that the next one has reversed."""
         lasting: list[Rename] = []
+        reversed_by_call: dict[str, Rename] = {}
         for rename in self.renames:
+            call = rename.stored.entry.call if rename.stored else ""
             if rename.stays_in_head:
                 lasting.clear()
             elif lasting and lasting[-1].old == rename.new:
-                lasting.pop()
+                reversed_by_call[call] = lasting.pop()
+            elif call.startswith(REDO_CALL):  # the rename is its first maker's again
+                lasting.append(reversed_by_call.get(UNDO_CALL + call.removeprefix(REDO_CALL), rename))
             else:
                 lasting.append(rename)
         return lasting

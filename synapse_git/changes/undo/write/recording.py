@@ -67,7 +67,9 @@ def record(
             entry = replace(
                 entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone, places=step.places
             )
-            if not step.is_part:
+            if step.is_part:
+                entry = replace(entry, partly_undone_turns=tuple(turns))
+            else:
                 entry = replace(entry, undone_turns=tuple((request.writer, number) for number in turns))
             store.put_entry(recorder.id, step.path, entry, replaces=own.id if own else None)
 
