@@ -1,4 +1,4 @@
-"""An undo brings conflict markers back only if it is forced, and then says so."""
+"""An undo brings conflict markers back only if the turn found them or it is forced, and then says so."""
 
 import pytest
 
@@ -12,7 +12,6 @@ CONFLICTS = {
     "pop": ("true", ["git stash -q", "git merge -q other", "git stash pop"]),
     "merge": ("git commit -qam mine", ["git merge other"]),
     "rebase": ("git commit -qam mine", ["git rebase other"]),
-    "before the turn": ("git commit -qam mine; git merge other || true", []),
 }
 
 
@@ -29,6 +28,21 @@ def test_a_resolved_file_is_left_and_the_rest_is_undone(box, row_agent, origin):
     assert undo.code == 1 and "a: a conflict was resolved here" in undo.out
     [forced] = box.synapse("undo", "--last", "--force", "--json").json()["undone"]
     assert forced["conflict_markers"] and "<<<<<<<" in (box.cwd / "a").read_text()
+
+
+@pytest.mark.parametrize(("then", "options"), [("true", []), ("git commit -qm merge", ["--committed"])])
+def test_markers_that_the_turn_found_come_back_and_are_not_staged(box, repo, then, options):
+    checkout = Watched(box, ("a", "b"), THEIRS, "git commit -qam mine; git merge other || true")
+    earlier = checkout.files()
+    checkout.turn(RESOLVE, "git add a", then, "echo more >>b")
+    later, staged = checkout.files(), checkout.staged()
+
+    said = box.done("synapse-git", "undo", *options)
+
+    assert (checkout.files(), checkout.staged()) == (earlier, staged)
+    assert "a: undone; its conflict markers are back" in said
+    box.done("synapse-git", "redo")
+    assert (checkout.files(), checkout.staged()) == (later, staged)
 
 
 def test_markers_in_a_committed_example_are_no_conflict(box, repo):

@@ -63,7 +63,7 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
     with_markers = files.with_returning_markers(work, draft)
     if not request.force:
         obstacles += _losses(work, choice, draft)
-        resolved = list(files.resolved(work, with_markers))
+        resolved = list(files.resolved(work, with_markers - _as_the_turns_found_them(choice, draft)))
         draft = draft.without(place.path for place in resolved)
         if request.committed:
             obstacles += resolved
@@ -115,6 +115,13 @@ def _losses(work: Work, choice: Choice, draft: Draft) -> list[Left]:
         refused = {place.path for place in losses}
         losses += [place for place in others_lines.lost(work, choice.request, draft) if place.path not in refused]
     return [*losses, *files.with_hidden_content(work, draft)]
+
+
+def _as_the_turns_found_them(choice: Choice, draft: Draft) -> set[str]:
+    """The files that go back to a version from before the first prompt, and not to one that Git wrote after it."""
+    if choice.turns is None:
+        return set()
+    return {path for path, span in draft.earlier.items() if span.start < choice.turns.start}
 
 
 def _unparsable(draft: Draft) -> list[str]:

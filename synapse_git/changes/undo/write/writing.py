@@ -43,7 +43,9 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
         causes[path] = recording.cause_for(step, request, undo_id, choice.since)
         exact[path] = recording.with_exact_owners(work, step, prepared.files.get(path), request, causes[path])
     unstaging = Unstaging(work, prepared.files, prepared.staged, choice.strip, request)
-    unstaging.begin([write.step for write in prepared.writes], targets, plan.trails)
+    # A staged resolution stays. Otherwise the next commit would have the markers, or lack one side of the merge.
+    unstaged_steps = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
+    unstaging.begin(unstaged_steps, targets, plan.trails)
     failures: list[Left] = []
     written = _write(work, prepared.writes, failures)
     recording.record(recorder, request, written, copies, causes, cause_of, choice.turn_numbers)
