@@ -36,6 +36,7 @@ MEASURES = (
     "status",
     "history",
     "turns",
+    "undo",
     "view",
     "page",
     "idle",

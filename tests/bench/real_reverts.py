@@ -3,6 +3,8 @@
 The last ``COMMITS`` (200) commits of each repository's main line are replayed as turns that commit. After each, one
 of the last ten is undone, and the printed command reverses that. ``git revert -n`` in a second repository without a
 guard is the oracle. The given repositories are only read.
+
+Goals: no result differs from Git's, 95 % of its clean reverts are done, and one takes at most 1.5 times ``status``.
 """
 
 import os
