@@ -28,7 +28,8 @@ from synapse_hub.service.undoing import Undoing
 from synapse_hub.watch import file_clock
 from tests.changes.recorded import open_recorder
 
-_ROUTES = {"/v2/undo": routes.ask, "/v2/redo": routes.redo}
+# By name, since `tests.comparison` imports this module with releases that lack some.
+_HANDLERS = {"/v2/undo": "ask", "/v2/redo": "redo"}
 _call_numbers = count()
 
 
@@ -104,7 +105,8 @@ def answer_command(context, route, body, **_):
     host = mock.Mock(undoing=_UnwatchedUndoing(**parts))
     services = mock.Mock(**{"hub.state.seq": 0, "hub.now": time.time})
     request = Request({"type": "http", "headers": [(b"content-type", b"application/json")]}, receive)
-    response = asyncio.run(_ROUTES[route](host, services, request))
+    handler = getattr(routes, _HANDLERS[route])
+    response = asyncio.run(handler(host, services, request))
     return Answer(response.status_code, {}, response.body)
 
 

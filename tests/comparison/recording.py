@@ -13,6 +13,13 @@ def pytest_addoption(parser):
     parser.addoption("--records", help="the file to append to")
 
 
+def pytest_collection_modifyitems(items):
+    """A table's rows get a real hub, since its stand-in fits only today's code."""
+    for item in items:
+        if "row_agent" in item.fixturenames:
+            item.add_marker("needs_hub")
+
+
 @pytest.fixture(autouse=True)
 def _record_undos(request, monkeypatch):
     real_undo, real_run = Recorded.undo, Box.run
