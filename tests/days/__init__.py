@@ -3,4 +3,7 @@
 A seed draws a world (`worlds`) and then steps (`steps`). They run through the command line and the installed hooks,
 with real hubs. Every line that somebody writes has a unique mark, and each branch's base is recorded when it is made.
 The `properties` use only those facts and Git (`oracle`). Nothing here imports the product.
+
+Goals: no violation on ordinary days, and on at most 1 % of the others; doubt in at most 2 % of the turns; at most 15 %
+of the questions needless.
 """
