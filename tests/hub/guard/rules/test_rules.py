@@ -30,9 +30,9 @@ def effects_of(line):
     ("line", "expected"),
     [
         ("git status && git log -p && git stash list && git clean -nd && git config user.name && ls", []),
-        ("git reset --hard", [e.Discards()]),
-        ("git reset --har HEAD~1", [e.Discards(), e.Rewinds("HEAD~1", with_content=True)]),
-        ("git reset --soft $X", [e.Rewinds(e.UNKNOWN_REVISION)]),
+        ("git reset --hard", [e.Discards(), e.ForgetsMerge()]),
+        ("git reset --har HEAD~1", [e.Discards(), e.ForgetsMerge(), e.Rewinds("HEAD~1", with_content=True)]),
+        ("git reset --soft $X", [e.ForgetsMerge(), e.Rewinds(e.UNKNOWN_REVISION)]),
         ("git reset HEAD -- a", [e.Unstages(("a",))]),
         ("git restore --stag a", [e.Unstages(("a",))]),
         ("git restore --sou HEAD a", [e.Discards(("a",))]),
