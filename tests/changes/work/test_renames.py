@@ -116,3 +116,20 @@ def test_an_edit_stays_whole_when_the_file_is_renamed_and_that_is_committed_at_o
     repo.run("you", "git mv old new && git commit -qm move")
     assert repo.undo("ana").left == []
     assert (repo.read("new"), repo.status()) == (numbered(), [])
+
+
+@pytest.mark.parametrize(
+    ("deleter", "deleted", "is_edited_before"),
+    [("you", "line 5\n", False), ("you", "line 5\n", True), ("you", "}\n", False), ("bob", "line 5\n", False)],
+)
+def test_a_removal_between_two_renames_outlasts_their_undo(box, deleter, deleted, is_edited_before):
+    repo = Recorded(box, {"old": HEAD.replace("line 6\n", "}\n")})
+    if is_edited_before:
+        repo.edit("you", "old", "line 2\n", "by hand\n")
+    expected = repo.read("old").replace(deleted, "")
+    repo.run("ana", "mv old between")
+    repo.edit("ana", "between", "line 9\n", "by ana\n")
+    repo.edit(deleter, "between", deleted, "")
+    repo.run("ana", "mv between new")
+    assert repo.undo("ana").left == []
+    assert repo.picture() == {"old": (expected.encode(), False)}

@@ -70,6 +70,9 @@ class WriterVersions:
                 candidate = self._before_last_writes(path, is_old_name=path in renames)
             if candidate:
                 candidates[path] = candidate
+        for old, new in renames.items():
+            if old in candidates and self._reverts_others_removal(candidates[old].earlier, self._files[new]):
+                del candidates[old]
         # A file that drops out may be the other end of another move.
         while True:
             is_last_everywhere = not self._choice.request.pathspecs and paths & self._files.keys() <= candidates.keys()
@@ -209,6 +212,22 @@ class WriterVersions:
         return has_lost_owner and bool(returning & own.keys())
 
     # ---- moves between files ----
+
+    def _reverts_others_removal(self, earlier: Earlier, renamed: FileWork) -> bool:
+        """Would the ``earlier`` version of the old name bring back a line that somebody else has removed?
+
+        After two renames, the entries of the first and the last name do not show what was done in between.
+        """
+        by_owners = self._by_owners(renamed)
+        if by_owners is None or renamed.origin is None:
+            return False
+        texts = renamed.origin.head
+        if earlier.target:
+            texts = line_matching.split(earlier.target.content or b"")
+        returning = Counter(map(line_matching.fingerprint, texts))
+        returning -= Counter(map(line_matching.fingerprint, line_matching.split(by_owners.content or b"")))
+        removed = (line.text for line in renamed.owned.lines or () if self._strip(line.removed_by))
+        return any(line_matching.fingerprint(text) in returning for text in removed)
 
     def _half_moves(
         self, candidates: Mapping[str, _Candidate], undisturbed: Collection[str], *, is_last_everywhere: bool
