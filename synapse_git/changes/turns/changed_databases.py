@@ -5,7 +5,7 @@ Functions may raise `HistoryError`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -26,11 +26,13 @@ class WayBack(NamedTuple):
     is_outdated: bool = False
 
 
-def among(store: Store, entries: Iterable[Stored]) -> dict[str, list[Stored]]:
+def among(store: Store, entries: Sequence[Stored]) -> dict[str, list[Stored]]:
     """By the path of each database, the changes to it and its logs. ``entries``: of one worktree, oldest first.
 
     A database that these entries have created is left out, since it held nobody's data.
     """
+    # The store has no present state of a deleted database, but the way back must precede the loss of its log too.
+    former = {stored.path for stored in entries if _was_ignored_database(stored)}
     changes: dict[str, list[Stored]] = {}
     created: dict[str, bool] = {}
     for stored in entries:
@@ -43,7 +45,8 @@ def among(store: Store, entries: Iterable[Stored]) -> dict[str, list[Stored]]:
             created.setdefault(path, not before.size)
             is_change = entry.ignored
         else:  # a program that only reads makes an empty log
-            is_change = bool(before.size or entry.after.size) and is_sidecar(store, stored.worktree, stored.path)
+            has_content = bool(before.size or entry.after.size)
+            is_change = has_content and (path in former or is_sidecar(store, stored.worktree, stored.path))
         if is_change and not selection.is_generated(path):
             changes.setdefault(path, []).append(stored)
     return {path: changes[path] for path in sorted(changes) if not created.get(path)}
@@ -74,6 +77,11 @@ def way_back(store: Store, path: str, changes: Sequence[Stored], start: float) -
         return WayBack(main.at + _ROUNDING_S, is_outdated=True)
     saved_at = max(main.at, *(_recorded_at(store, worktree, name, at) for name in paths))
     return WayBack(min(saved_at + _ROUNDING_S, at), is_thinned or not all(map(_is_exact, copies)))
+
+
+def _was_ignored_database(change: Stored) -> bool:
+    entry = change.entry
+    return entry.ignored and entry.before is not None and entry.before.database
 
 
 def _recorded_at(store: Store, worktree: int, path: str, until: float) -> float:

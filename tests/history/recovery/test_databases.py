@@ -12,6 +12,9 @@ from contextlib import closing
 
 import pytest
 
+from synapse_git.history.recording.entries import Entries
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.recovery.moments import exact_moment
 from tests.changes.recorded import Recorded
 from tests.hub.watch.watching import lost
 
@@ -116,6 +119,28 @@ def test_undo_leaves_an_ignored_database_with_a_log_to_recover(box):
     repo.run("bob", "rm dev.db*")
     (left,) = repo.undo("bob", turn=1).ignored
     repo.synapse("recover", left.path, "--at", time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(left.at)))
+    assert rows(repo) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("commands", [["rm dev.db*"], ["rm dev.db-*", "rm dev.db"]])
+def test_the_way_back_has_a_log_whose_deletion_was_recorded_first(box, monkeypatch, commands):
+    save, change = Recorder._save, Entries.change
+
+    def save_log_first(recorder, drafts, *rest):
+        return save(recorder, sorted(drafts, key=lambda draft: draft.path, reverse=True), *rest)
+
+    def change_slowly(*arguments):
+        time.sleep(0.01)
+        return change(*arguments)
+
+    repo = with_database(box)
+    monkeypatch.setattr(Recorder, "_save", save_log_first)
+    monkeypatch.setattr(Entries, "change", change_slowly)
+    repo.begin_turn("bob")
+    for command in commands:
+        repo.run("bob", command)
+    (left,) = repo.undo("bob", turn=1).ignored
+    repo.synapse("recover", left.path, "--at", exact_moment(left.at))
     assert rows(repo) == [1, 2, 3]
 
 
