@@ -102,7 +102,7 @@ def test_the_guard_comes_with_the_first_agent_and_goes_with_uninstall_all(box, s
     agent.run("cd ../scratch && touch b")
     assert not is_guarded(untouched) and not is_guarded(first.parent / "scratch")
     later = SimulatedAgent(box, first.parent / "scratch", route=InstalledHooks)
-    assert "because an agent has made this repository" in hook_says(later, "SessionStart", source="startup")
+    assert "scratch is protected from now on" in hook_says(later, "SessionStart", source="startup")
     assert box.done("git", "status", "--short") == " M src/a.py\n"
 
     box.done("synapse-git", "agents", "install", "gemini", cwd=second)

@@ -24,7 +24,7 @@ def test_status_has_a_row_for_each_worktree_the_most_urgent_first(day):
     assert [" ".join(line.split()) for line in text.split("\n\n")[1].splitlines()[1:]] == [
         "shop-search search claude-2 idle 1 ahead, did not land Add a product search",
         "own own 1 ahead last commit: Mine",
-        "shop-coupons coupons claude-1 working +12 -1 1 ahead Add coupons to the…",
+        "shop-coupons coupons claude-1 working +12 -1 1 ahead Now test it",
         "shop (here) main",
         "shop-invoices invoices claude-3 idle landed Print invoices as t…",
     ]
