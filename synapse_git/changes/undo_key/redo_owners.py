@@ -77,7 +77,7 @@ def _written_by(work: Work, undo: Stored, agent: str) -> _Difference:
             removed |= step.removed
             of_mode |= step.of_mode
         else:
-            added -= set(filter(line_matching.is_significant, step.added))
+            added -= {text for text in step.added if line_matching.is_significant(text)}
     return _Difference(added, removed, of_mode)
 
 
