@@ -55,6 +55,19 @@ def interleaved(lines: Sequence[Line], hunks: Sequence[Hunk], writers: Writers) 
     return result
 
 
+def with_shared_runs_paired(lines: Sequence[Line]) -> list[Line]:
+    """Pair the old and new lines of each replacement that was recorded as one, and then found to have several writers.
+
+    Otherwise the line that one of them has removed would come back above all the lines that the other has added.
+    """
+    result = list(lines)
+    for start, middle, end in _replacements(lines):
+        removers = {line.removed_by for line in lines[start:middle]}
+        if middle < end and len(removers) > 1:
+            result[start:end] = _paired(lines[start:middle], lines[middle:end])
+    return result
+
+
 def cuts(old: Sequence[Line], new: Sequence[bytes], below: Line | None, writers: Writers) -> Iterator[tuple[int, int]]:
     """How ``new`` goes among ``old``, whose live lines it replaces: the ends of alternating pieces of the two.
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history.lines import conflict_markers, line_owners
+from synapse_git.history.lines import conflict_markers, line_order, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Cause, Writer
@@ -66,7 +66,10 @@ class Draft:
         """The lines of the file, of which only those are still marked fresh that are the writer's new work."""
         # An equal hunk may also be on record, and is then no new work.
         returned = list((Counter(self.returned) - Counter(self.stashed_unseen)).elements())
-        return file_owners.settle(self.owned, FRESH, returned).lines
+        lines = file_owners.settle(self.owned, FRESH, returned).lines
+        if lines is None or not returned:
+            return lines
+        return line_order.with_shared_runs_paired(lines)
 
 
 def draft(
