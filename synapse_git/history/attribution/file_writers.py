@@ -164,10 +164,13 @@ class Inquiry:
         return not only_an_edit and any(suspect.has_text for suspect in self._suspects)
 
     @property
-    def may_be_a_reset(self) -> bool:
-        """Is the file as HEAD has it, which a step of Git may have caused as well as another step?"""
+    def may_be_a_reset_or_pop(self) -> bool:
+        """May a step of Git have made the change, although another step of the call writes the file too?"""
         purposes = {suspect.step.purpose for suspect in self._suspects}
-        return self._changed.clean and Purpose.CHECKS_OUT in purposes and len(purposes) > 1
+        if Purpose.CHECKS_OUT not in purposes or len(purposes) == 1:
+            return False
+        pops = any(call.stashes for call in self._calls.values())
+        return self._changed.clean or (pops and self._may_be_from_git)
 
     def whole(self) -> Finding:
         return evidence.without_text(self._suspects)

@@ -35,7 +35,10 @@ def record(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
             # The file is deleted or moved, so the lines that the entry removed are gone from it too.
             lost = [replace(hunk, removed=()) for hunk in lost if hunk.added]
         entry = replace(one.entry, stash=stash, stashed=tuple(stashed), lost=(*one.entry.lost, *lost))
-        if lost:
+        if lost and cause.call and cause.call == entry.call:
+            # One call has stashed and dropped it. That is a discard, as it is if no pass falls between the two.
+            entry = replace(entry, moved="")
+        elif lost:
             entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason=STASH_DROP)
         store.put_entry(one.worktree, one.path, replace(entry, removal=bool(stash or entry.lost)), replaces=one.id)
 

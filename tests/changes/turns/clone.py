@@ -29,6 +29,14 @@ class Clone:
     def turn(self, *commands):
         self.agent.play_turn("a chore", commands)
 
+    def slow_turn(self, *steps):
+        """One call, whose steps take so long that the history records the files after each."""
+        self.agent.event("UserPromptSubmit", prompt="a chore")
+        call = self.agent.begin("Bash", {"command": " && ".join(steps)})
+        assert self.agent.shell(" && synapse-git diff && ".join(steps)).code == 0
+        self.agent.end(call)
+        self.agent.event("Stop")
+
     def shown(self, *arguments, **given):
         """The marks that a `diff` adds and removes."""
         return sorted(sign + mark for sign, mark in MARK.findall(self.box.synapse("diff", *arguments, **given).out))

@@ -86,6 +86,22 @@ def test_a_pop_onto_the_same_version_and_an_edit_are_as_two_calls(box, repo):
     assert (repo / "long").read_text() == before
 
 
+def test_a_pop_that_is_recorded_before_the_same_calls_edit_leaves_that_edit_the_agents(box, repo):
+    clone = Clone(box)
+    before = (repo / "long").read_text()
+    clone.turn("git stash -q")
+    clone.slow_turn("git stash pop -q", RENAME)
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / "long").read_text() == before
+
+
+def test_a_stash_that_is_recorded_before_the_same_call_drops_it_is_undone(box, repo):
+    clone = Clone(box)
+    clone.slow_turn("git stash -q", "git stash drop -q")
+    box.done("synapse-git", "undo", "--last")
+    assert (clone.shown("you"), clone.needs("loss")) == (["+MINE", "+NOTES"], [])
+
+
 def test_a_doubtful_line_is_not_parted_from_the_line_that_it_replaces(box, repo):
     clone = Clone(box)
     clone.turn("git stash -q", "git rebase -q main", f"git stash pop -q && {RENAME}")
