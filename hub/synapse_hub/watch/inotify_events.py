@@ -133,6 +133,7 @@ class InotifyEvents:
         if bell in dict(ready.poll()):
             os.eventfd_read(bell)
         else:
+            self._wake()  # at once too, or the start of a burst would look like a pause
             time.sleep(_BATCH_S)
             with self._lock:
                 self._drain()

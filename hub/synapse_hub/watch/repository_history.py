@@ -11,7 +11,7 @@ from functools import partial
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.attribution.file_writers import Call
+from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import revealed_files
 from synapse_git.history.recording.calls import Calls
@@ -32,6 +32,7 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 _OTHERS_WAIT_S = 2.0
 _IDLE_READER_S = 60.0
 _DISCOVER_EVERY_S = 15.0
+_SHORT_COMMAND_S = 2.0
 
 Publish = Callable[["RepositoryHistory", WatchedCheckout], bool]
 
@@ -126,7 +127,9 @@ class RepositoryHistory:
         """Periodic housekeeping."""
         self.calls.poll_jobs()
         self.calls.expire()
-        self.follow_stash()
+        # A short command follows the stash at its end. Doing so earlier would record its files half done.
+        if not self.calls.open(_may_end_soon):
+            self.follow_stash()
         for reader in list(self._readers.values()):
             if reader.used_at < time.monotonic() - _IDLE_READER_S:
                 reader.close()
@@ -260,6 +263,10 @@ class RepositoryHistory:
         """A plain ``rm`` can remove a rebase's directory, and its autostash with it."""
         named = map(os.fsdecode, call.named)
         return call.writes == "anything" or any(repo_paths.covers(self._real_common_dir, path) for path in named)
+
+
+def _may_end_soon(call: Call) -> bool:
+    return call.reason != EDIT and 0 <= time.time() - call.began < _SHORT_COMMAND_S
 
 
 def _is_in_use(root: str, git_dir: str) -> bool:

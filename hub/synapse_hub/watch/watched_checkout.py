@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from typing import Protocol
 
@@ -14,7 +14,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.recording.checkout.reading import Reading
-from synapse_git.history.recording.recorder import Cause, Change, Recorder
+from synapse_git.history.recording.recorder import Cause, Change, Recorder, StillWriting
 from synapse_git.history.storage import replacing, worktree_tips
 from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git, refs
@@ -26,6 +26,7 @@ _LONGEST_DELAY_S = 1.5
 _HEARTBEAT_S = 30.0
 _HELD_RETRY_S = 0.5
 _MAX_HELD_ROUNDS = 3
+_MAX_REREADS = 3
 _COPYING_S = 5.0
 # Scans find what no event told of. They take a twentieth of the time at most.
 SCAN_EVERY_S = 900.0
@@ -209,7 +210,7 @@ class WatchedCheckout:
             if scans:
                 self._scan(named)
             else:
-                self._record({*(touched or ()), *also, *self.recorder.tree.submodules()}, named)
+                self._record_events({*(touched or ()), *also, *self.recorder.tree.submodules()}, named)
         except BaseException:
             self._needs_scan = True  # the events are consumed
             raise
@@ -218,6 +219,23 @@ class WatchedCheckout:
         self.synced_at = began
         if self._period is None:
             self._period = self.recorder.store.begin_period(self.recorder.id, began)
+
+    def _record_events(self, touched: Collection[str], named: Collection[str]) -> None:
+        """Record ``touched``. If a rename may have overtaken the pass, repeat it with the events since."""
+        rereads = 0
+        while self._events and rereads < _MAX_REREADS:
+            with suppress(StillWriting):
+                self._record(touched, named, self._events.is_quiet)
+                return
+            later = self._events.take()
+            if later is None:
+                self._scan(named)
+                return
+            if not later:  # only on Linux can `is_quiet` be certain
+                break
+            touched = later
+            rereads += 1
+        self._record(touched, named)
 
     def _scan(self, named: Collection[str]) -> None:
         began = time.monotonic()
@@ -236,11 +254,13 @@ class WatchedCheckout:
                 self._events.rules_changed()
             self._rules, self._needs_scan = rules, True
 
-    def _record(self, touched: Collection[str] | None, named: Collection[str]) -> None:
+    def _record(
+        self, touched: Collection[str] | None, named: Collection[str], is_quiet: Callable[[], bool] | None = None
+    ) -> None:
         head = self.recorder.head
         began = time.monotonic()
         self._owner.before_recording()
-        changes = self.recorder.record(touched, lambda reading: self._owner.cause_of(self, reading), named)
+        changes = self.recorder.record(touched, lambda reading: self._owner.cause_of(self, reading), named, is_quiet)
         self._owner.after_recording(began)
         moved = head != self.recorder.head
         if moved:
@@ -291,11 +311,11 @@ class WatchedCheckout:
         pause_s = 0.0
         while True:
             self._news.wait(pause_s)
-            self._wait_for_quiet()
+            has_paused = self._wait_for_quiet()
             if self._closed.is_set():
                 return
             try:
-                pause_s = self._round()
+                pause_s = self._round(has_paused=has_paused)
                 self._failure = ""
             except Exception as error:
                 failure = str(error) if isinstance(error, CheckoutError | OSError) else "a bug; the hub's log has it"
@@ -303,11 +323,14 @@ class WatchedCheckout:
                     log.warning("%s is not recorded: %s", self.root, error, exc_info=failure != str(error))
                 self._failure, self._period, pause_s = failure, None, DEGRADED_SCAN_EVERY_S
 
-    def _round(self) -> float:
+    def _round(self, *, has_paused: bool) -> float:
         """Returns how long to sleep."""
         began = time.time()
         scan_is_due = time.monotonic() >= self._scan_due
-        if scan_is_due or not (self._events and self._events.problem):
+        if not has_paused and 0 <= began - self.synced_at < _LONGEST_DELAY_S:
+            # Sync points keep up with the writes. A pass between them would see a command half done.
+            self._news.set()
+        elif scan_is_due or not (self._events and self._events.problem):
             with self.lock:
                 self._sync((), (), scans=scan_is_due)
         # Copies come before reports: a file without one can be lost for good.
@@ -333,16 +356,18 @@ class WatchedCheckout:
                 self.recorder.catch_up(due, lambda reading: self._owner.cause_of(self, reading))
             return bool(due) and len(self.recorder.due()) < len(due)
 
-    def _wait_for_quiet(self) -> None:
-        """Wait for a pause in the writes, and for Git to finish moving files."""
+    def _wait_for_quiet(self) -> bool:
+        """Wait for a pause in the writes, and for Git to finish moving files. False if the writes go on."""
         began = time.monotonic()
         while not self._closed.is_set():
             waited_s = time.monotonic() - began
-            busy = self._news.is_set() and waited_s < _LONGEST_DELAY_S
+            has_news = self._news.is_set()
+            busy = has_news and waited_s < _LONGEST_DELAY_S
             self._news.clear()
             if not busy and not (waited_s < _LOCK_WAIT_S and self._git_is_busy()):
-                return
+                return not has_news
             self._closed.wait(_QUIET_S)
+        return False
 
     def _git_has_intervened(self, since: float) -> bool:
         """A checkout writes the files, then the index, then HEAD. It holds no lock between the last two."""

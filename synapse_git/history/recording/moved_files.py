@@ -47,7 +47,7 @@ def with_doubt_about_new_names(found: Sequence[tuple[Reading, Cause]]) -> list[t
 
     As a program's output it would go with an undo, which leaves the deletion.
     """
-    deleters = (cause.writer for reading, cause in found if _is_newly_deleted(reading))
+    deleters = (cause.writer for reading, cause in found if is_newly_deleted(reading))
     if not any(YOU in writer.candidates for writer in deleters):
         return list(found)
     result = []
@@ -60,7 +60,7 @@ def with_doubt_about_new_names(found: Sequence[tuple[Reading, Cause]]) -> list[t
     return result
 
 
-def _is_newly_deleted(reading: Reading) -> bool:
+def is_newly_deleted(reading: Reading) -> bool:
     existed = reading.old is None or bool(reading.old.copy.mode)
     return existed and not reading.mode and not reading.ignored
 

@@ -47,7 +47,7 @@ from synapse_git.history.storage.store import FileSet, Store, Worktree
 from synapse_git.repo import git, refs
 from synapse_git.repo.git_objects import GITLINK
 
-__all__ = ["Cause", "CauseOf", "Change", "Recorder"]
+__all__ = ["Cause", "CauseOf", "Change", "Recorder", "StillWriting"]
 
 # With more paths than this, `git status` is quicker than reading each.
 _SCAN_ABOVE = 500
@@ -62,6 +62,10 @@ CauseOf = Callable[[Reading], Cause]
 
 class _Overtaken(Exception):
     """Another process has recorded a file since this pass read it."""
+
+
+class StillWriting(Exception):
+    """A file is missing, and there were writes during the pass. Nothing is stored; the next pass reads it again."""
 
 
 class Recorder:
@@ -84,10 +88,17 @@ class Recorder:
         """Why the last copies could not be written, '' if they could."""
         return self._copier.problem
 
-    def record(self, touched: Collection[str] | None, cause_of: CauseOf, named: Collection[str] = ()) -> list[Change]:
+    def record(
+        self,
+        touched: Collection[str] | None,
+        cause_of: CauseOf,
+        named: Collection[str] = (),
+        is_quiet: Callable[[], bool] | None = None,
+    ) -> list[Change]:
         """Record what has changed. ``touched``: the paths that may have, or None to scan the whole checkout.
 
-        ``named``: files that a call is about to change, which are copied up to a higher limit. Raises: CheckoutError.
+        ``named``: files that a call is about to change, which are copied up to a higher limit.
+        ``is_quiet``: tells whether ``touched`` is still complete. Raises: CheckoutError; with that, also StillWriting.
         """
         if not self.tree.exists():
             return self._retrying(partial(self._record_gone, cause_of))
@@ -104,7 +115,7 @@ class Recorder:
         paths = {path for path in paths if not self.tree.is_own(path)}
         if not paths and head == self.head:
             return []
-        return self._retrying(partial(self._record, paths, ignored, head, cause_of, named))
+        return self._retrying(partial(self._record, paths, ignored, head, cause_of, named, is_quiet))
 
     def owned(self, state: FileState) -> Owned:
         """The owners of a recorded file, with the text of each line."""
@@ -154,6 +165,7 @@ class Recorder:
         head: str,
         cause_of: CauseOf,
         named: Collection[str],
+        is_quiet: Callable[[], bool] | None = None,
     ) -> Iterator[list[Change]]:
         is_scan = ignored is not None  # other passes are too small to reach a limit
         reader = Reader(self.tree, head, named, self.store.paths_with_removals(self.id) if is_scan else ())
@@ -162,6 +174,11 @@ class Recorder:
         states = {path: self.store.file(self.id, path) for path in reader.with_other_spellings(paths)}
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
         readings = self._without_emptied(readings, cause_of)
+        # A file may have been renamed since `paths` was listed. Its lines keep their owners only if one pass reads
+        # both names.
+        if is_quiet and not is_scan and any(map(moved_files.is_newly_deleted, readings)) and not is_quiet():
+            self._half_written.update(paths)
+            raise StillWriting
         if head == self.head:
             readings = settled_stamps.store_unchanged(self.store, self.id, head, readings)
         if not (readings or is_scan or head != self.head):

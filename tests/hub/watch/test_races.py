@@ -124,6 +124,39 @@ def test_a_write_between_the_stat_and_the_read_of_a_file_is_its_writers(here, mo
     assert here.added("src/a.py") == {"from_ana": ["ana"]}
 
 
+@pytest.mark.parametrize("moves", [["src/a.py moved"], ["src/a.py between", "between moved"]])
+def test_a_rename_between_the_events_and_the_read_of_a_file_keeps_its_owners(here, monkeypatch, moves):
+    here.sh("echo by_hand >>src/a.py")
+    here.sync()
+    call = here.begin("ana")
+    read, pending = reading.Reader.read, list(moves)
+
+    def overtaken(*arguments):
+        if pending:
+            here.sh(f"git mv {pending.pop(0)}")
+        return read(*arguments)
+
+    monkeypatch.setattr(reading.Reader, "read", overtaken)
+    here.checkout.sync(["src/a.py"])
+    assert here.losses() == []
+    here.end(call)
+    assert here.added("moved")["by_hand"] == [""]
+
+
+def test_a_deletion_is_recorded_although_another_file_is_written_without_pause(here, monkeypatch):
+    here.append("ana", "src/a.py", "from_ana")
+    read = reading.Reader.read
+
+    def overtaken(*arguments):
+        here.sh("echo more >>src/b.py")
+        return read(*arguments)
+
+    monkeypatch.setattr(reading.Reader, "read", overtaken)
+    here.sh("rm src/a.py")
+    here.checkout.sync()
+    assert here.losses() == [("you", ["ana"])]
+
+
 def test_a_stash_that_one_call_makes_and_drops_is_a_loss(here):
     here.append("ana", "src/a.py", "from_ana")
     call = here.begin("ben")
