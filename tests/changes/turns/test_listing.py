@@ -44,3 +44,10 @@ def test_recover_says_which_time_is_which(box, repo):
     clone.turn("rm notes")
     (saved,) = re.findall(r"lost \S+  saved (\S+) .* notes", box.done("synapse-git", "recover"))
     assert f"{saved}, when it was saved" in box.done("synapse-git", "recover", "notes")
+
+
+def test_the_undo_of_one_change_is_not_listed_as_that_of_its_turn(box, repo):
+    clone = Clone(box)
+    clone.turn(put(50, "AGENT1"), put(70, "AGENT2"))
+    clone.turn("synapse-git undo 1 -- long:50")
+    assert box.done("synapse-git", "turns").rstrip().endswith("turn 1 (a part) in long")

@@ -81,7 +81,8 @@ def _changes(work: Work, request: Request, outcome: Outcome) -> str:
 def _remarks(target: UndoTarget, request: Request, outcome: Outcome) -> list[str]:
     """All that the person might not expect of an undo that has worked."""
     remarks = [f"Not undone: {reason}" for reason in _reasons(request, outcome)]
-    if request.turn and any(place.why == "doubtful" for place in outcome.left):
+    # After the undo of one hunk, this command would take the file's other hunks too.
+    if request.turn and not outcome.changes and any(place.why == "doubtful" for place in outcome.left):
         words = ["undo", request.writer, "--turn", str(request.turn), "--with-doubtful"]
         if request.pathspecs:
             words += ["--", *request.pathspecs]
