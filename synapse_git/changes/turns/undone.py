@@ -80,4 +80,4 @@ def _may_concern(undo: Stored, summary: TurnSummary) -> bool:
     turn, entry = summary.turn, undo.entry
     if entry.undone_turns:
         return (turn.agent, turn.number) in entry.undone_turns
-    return entry.at > turn.start and is_called(entry.reason.removeprefix("undo of "), turn.agent)
+    return entry.at > turn.start and is_called(entry.undone_writer, turn.agent)

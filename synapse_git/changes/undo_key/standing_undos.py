@@ -11,7 +11,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review
 from synapse_git.changes.undo_key import reasons
 from synapse_git.history.storage import turns
-from synapse_git.history.storage.records import UNDO_CALL, UNDO_REASON
+from synapse_git.history.storage.records import UNDO_CALL
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import checkout, refs
 
@@ -45,7 +45,7 @@ def find(store: Store, worktree: int | None = None) -> list[StandingUndo]:
     by_call: dict[str, list[Stored]] = {}
     for stored in store.removals():
         entry = stored.entry
-        is_undo = entry.undone and entry.call.startswith(UNDO_CALL) and entry.reason.startswith(UNDO_REASON)
+        is_undo = entry.undone_writer and entry.call.startswith(UNDO_CALL)
         if is_undo and worktree in (None, stored.worktree):
             by_call.setdefault(entry.call, []).append(stored)
     return [_of_entries(store, entries) for entries in by_call.values()]
@@ -68,7 +68,7 @@ def _of_entries(store: Store, entries: Sequence[Stored]) -> StandingUndo:
         root=store.root_of(entries[0].worktree),
         at=newest.at,
         actor=next(iter(newest.writer.agents), ""),
-        writer=newest.reason.removeprefix(UNDO_REASON),
+        writer=newest.undone_writer,
         turns=tuple(sorted(numbers)),
         entries=entries,
     )

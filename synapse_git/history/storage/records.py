@@ -184,6 +184,13 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         return msgspec.structs.replace(self.writer, how="git") if self.moved else self.writer
 
     @property
+    def undone_writer(self) -> str:
+        """Whose changes an `undo` took out; '' for any other entry. Every release has stored that in ``reason``."""
+        if self.undone and self.reason.startswith(UNDO_REASON):
+            return self.reason.removeprefix(UNDO_REASON)
+        return ""
+
+    @property
     def is_by_key(self) -> bool:
         """Did `undo` or `redo` write it? Such a change is in no turn."""
         return bool(self.undone) or self.call.startswith(REDO_CALL)

@@ -14,7 +14,7 @@ from synapse_git.base.files import open_file
 from synapse_git.history.lines.writers import YOU, names
 from synapse_git.history.storage import quarantine
 from synapse_git.history.storage.blobs import blob_id, stream_id
-from synapse_git.history.storage.records import UNDO_REASON, Copy, Entry
+from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.store import Store, Stored
 
 
@@ -160,6 +160,6 @@ def _is_listed_removal(entry: Entry) -> bool:
 
 
 def _reason(entry: Entry) -> str:
-    if entry.undone and entry.reason.startswith(UNDO_REASON):
+    if entry.undone_writer:
         return "before an undo"
     return f"before {entry.reason} by {entry.writer.name}" if entry.reason and entry.writer.agents else entry.reason

@@ -27,13 +27,13 @@ from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.losses.earlier_writers import EarlierWriters
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.storage.file_owners import Ownership
-from synapse_git.history.storage.records import UNDO_CALL, Copy, Entry, FileState, Stamp
+from synapse_git.history.storage.records import UNDO_CALL, UNDO_REASON, Copy, Entry, FileState, Stamp
 
 
 def cause_for(step: Step, request: Request, undo_id: str, since: float) -> Cause:
     """The undone writer takes its own lines out, so they leave no trace. Undoing a commit is the actor's change."""
     writer = request.acting if step.is_committed else request.undone_writer
-    call, reason = UNDO_CALL + undo_id, f"undo of {request.writer}"
+    call, reason = UNDO_CALL + undo_id, UNDO_REASON + request.writer
     if request.is_move:
         reason = f"split of {request.writer}"
     return Cause(writer, call, reason, restores=True, undoes_since=since, reverts_commit=step.is_committed)
