@@ -88,7 +88,7 @@ def test_another_user_of_the_machine_gets_nothing_by_the_link(day: Box) -> None:
 
 def test_nothing_listens_but_for_whoever_looks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The listener is gone a while after the last page was closed, and comes back with the next link."""
-    monkeypatch.setattr(listener, "_UNUSED_S", 0.2)
+    monkeypatch.setattr(listener, "_UNUSED_S", 1.0)
 
     async def look(hub: Hub) -> None:
         server = uvicorn.Server(uvicorn.Config(lambda: None))

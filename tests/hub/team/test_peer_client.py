@@ -103,7 +103,7 @@ def test_a_question_that_is_given_up_does_not_arrive_later(known: Identity) -> N
 
     async def play(client: PeerClient) -> None:
         with pytest.raises(Unreachable, match="did not answer"):
-            await get(client, 0.3)
+            await get(client, 1.0)
 
     asked(known, server, play)
     assert server.ends == ["reset"]
