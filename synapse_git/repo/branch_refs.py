@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
@@ -47,3 +48,10 @@ def read(directory: str, *patterns: str, dated: bool = True) -> dict[str, Ref]:
         name, commit, at, leads_to, upstream = repo_paths.from_bytes(line).split("\0")
         found[name] = Ref(name, commit, float(at or 0), leads_to, upstream)
     return found
+
+
+def is_free(directory: str, name: str, reserved: Iterable[str] = ()) -> bool:
+    """Can Git create this branch? ``a`` and ``a/b`` exclude each other. Raises: CheckoutError."""
+    related = read(directory, LOCAL + name.partition("/")[0], dated=False)
+    taken = [*reserved, *(ref.short for ref in related.values())]
+    return not any(f"{name}/".startswith(f"{other}/") or other.startswith(f"{name}/") for other in taken)

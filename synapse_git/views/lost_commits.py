@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage.store import Store
 from synapse_git.merging import dropped_commits
 from synapse_git.merging.dropped_commits import Commit, Remains
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import branch_refs, checkout, git, refs
 from synapse_git.views import marks
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
@@ -69,7 +69,8 @@ class LostCommits(msgspec.Struct, frozen=True):
         program = "git" if directory == root else f"git -C {texts.shell(root)}"
         now = git.commit_id(root, f"refs/heads/{self.branch}")
         if not now:
-            return f"{program} branch {texts.shell(self.branch)} {tip}"
+            name = self.branch if branch_refs.is_free(root, self.branch) else f"recovered-{tip}"
+            return f"{program} branch {texts.shell(name)} {tip}"
         is_checked_out = refs.branch(checkout.at(root)) == self.branch
         if is_checked_out and git.output(root, "merge-base", now, self.tip, ok=(0, 1)):
             return f"{program} merge --ff --no-edit {tip}"

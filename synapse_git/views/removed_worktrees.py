@@ -13,7 +13,7 @@ from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.worktree_tips import WorktreeTip
 from synapse_git.merging import dropped_commits
 from synapse_git.merging.dropped_commits import Commit, Remains
-from synapse_git.repo import git
+from synapse_git.repo import branch_refs, git
 from synapse_git.views import lost_commits
 
 # After our last hook, Git may still run the user's hooks and sign the commit.
@@ -60,8 +60,8 @@ def with_lost_commits(store: Store, root: str, common_dir: str) -> list[RemovedW
         branch_tip = git.commit_id(root, f"refs/heads/{branch}")
         if not dropped_commits.with_lost_content(root, commits, branch_tip, Remains()):
             continue
-        is_name_taken = branch_tip or any(newer.branch == branch for newer in found)
-        name = branch if branch and not is_name_taken else f"recovered-{last[:12]}"
+        keeps_name = branch and branch_refs.is_free(root, branch, [newer.branch for newer in found])
+        name = branch if keeps_name else f"recovered-{last[:12]}"
         command = f"git -C {texts.shell(root)} branch {texts.shell(name)} {last[:12]}"
         found.append(RemovedWorktree(os.fsdecode(tip.raw_root), branch, commits, command))
     return found

@@ -55,6 +55,18 @@ def test_a_new_worktree_of_the_same_name_does_not_hide_the_old_one(box, recorded
     assert listed(box) == []
 
 
+@pytest.mark.parametrize(
+    ("name", "other", "is_free"), [("side", "side/x", False), ("fix/a", "fix", False), ("fix/a", "fix/ab", True)]
+)
+def test_the_command_names_a_branch_that_git_can_create(box, recorded, name, other, is_free):
+    sh(box, f"git branch -M side {name}")
+    note(recorded)
+    sh(box, "git worktree remove ../side", f"git branch -qD {name}", f"git branch {other}")
+    (removed,) = listed(box)
+    sh(box, removed["command"])
+    assert (sh(box, f"git branch --contains {removed['tip']}") == name) == is_free
+
+
 @pytest.mark.parametrize("commit", [COMMIT, "git -C ../side commit -q --amend -m other", "true"])
 def test_a_commit_is_found_of_which_only_the_start_was_seen(box, recorded, commit):
     note(recorded, is_committing=True)
