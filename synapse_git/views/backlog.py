@@ -15,6 +15,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import location
 from synapse_git.landing.model import activity, branches, results, state
 from synapse_git.landing.model.results import Result
+from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, mainlines
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
@@ -146,12 +147,13 @@ def _is_merged_since(repository: str, branch: str, commit: str, at: float) -> bo
     if lines.main is None or lines.of_ref(LOCAL + branch):
         return False
     now = [ref.commit for ref in lines.main.refs]
-    then = [f"{ref.name}@{{{int(at)}}}" for ref in lines.main.refs]
-    return _is_reachable(repository, commit, now) and not _is_reachable(repository, commit, then)
+    then = [git.output(repository, "rev-parse", "--verify", f"{ref.name}@{{{int(at)}}}") for ref in lines.main.refs]
+    return _is_merged(repository, commit, now) and not _is_merged(repository, commit, then)
 
 
-def _is_reachable(repository: str, commit: str, tips: list[str]) -> bool:
-    return not git.output(repository, "rev-list", "--max-count=1", commit, "--not", *tips, "--")
+def _is_merged(repository: str, commit: str, tips: list[str]) -> bool:
+    """A squash or a rebase counts too."""
+    return any(merged_branches.has_changes_of(repository, tip, commit) for tip in tips)
 
 
 def _finished(repository: str, unseen: list[UnseenTurn]) -> Item:
@@ -209,7 +211,7 @@ def _is_in_main(repository: str, commit: str, *, by_pr: bool) -> bool:
     if lines.main is None:
         return False
     main = lines.target(lines.main, by_pr=by_pr).commit
-    return _is_reachable(repository, commit, [main])
+    return _is_merged(repository, commit, [main])
 
 
 def _failed_landing(repository: str, root: str, result: Result) -> Item:

@@ -9,6 +9,8 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.support import shop
 from tests.support.shop import as_person
 
+MERGES = ["git merge -q --no-edit {}", "git merge -q --squash {} && git commit -qm squashed"]
+
 
 def items(box):
     return box.synapse("status", "--json").json()["needs_you"]
@@ -25,7 +27,8 @@ def test_a_failed_turn_with_changes_is_one_item_until_its_branch_lands(box):
     assert items(box) == []
 
 
-def test_only_a_merge_after_the_failed_turn_ends_its_item(box):
+@pytest.mark.parametrize("merge", MERGES)
+def test_only_a_merge_after_the_failed_turn_ends_its_item(box, merge):
     shop.create(box)
     agent = shop.in_worktree(box, "search", "Add a search")
     agent.write("search.py")
@@ -38,14 +41,15 @@ def test_only_a_merge_after_the_failed_turn_ends_its_item(box):
     agent.event("StopFailure", error="rate_limit")
     time.sleep(1)  # the reflog has whole seconds
     (item,) = items(box)
-    as_person(box, "git merge -q search")
+    as_person(box, merge.format("search"))
     assert items(box) == []
     box.done("git", "worktree", "remove", item["root"])
-    box.done("git", "branch", "-d", "search")
+    box.done("git", "branch", "-D", "search")
     assert items(box) == []
 
 
-def test_a_failed_landing_stands_for_its_break_until_the_branch_is_merged(box):
+@pytest.mark.parametrize("merge", MERGES)
+def test_a_failed_landing_stands_for_its_break_until_the_branch_is_merged(box, merge):
     shop.create(box)
     box.write("prices.py", "def clamp(price):\n    return price\n")
     as_person(box, "git add . && git commit -qm prices && git worktree add -q ../own")
@@ -55,7 +59,7 @@ def test_a_failed_landing_stands_for_its_break_until_the_branch_is_merged(box):
     assert [item["kind"] for item in items(box)] == ["conflict"]
     as_person(box, "git config synapse.land.test false; synapse-git land own")
     assert [item["kind"] for item in items(box)] == ["failed_landing"]
-    as_person(box, "git worktree remove ../own && git merge -q --no-edit own")
+    as_person(box, "git worktree remove ../own && " + merge.format("own"))
     assert items(box) == []
 
 
