@@ -46,17 +46,24 @@ def among(store: Store, entries: Sequence[Stored]) -> dict[str, list[Stored]]:
             is_change = entry.ignored
         else:  # a program that only reads makes an empty log
             has_content = bool(before.size or entry.after.size)
-            is_change = has_content and (path in former or is_sidecar(store, stored.worktree, stored.path))
+            is_change = has_content and (path in former or is_sidecar(store, stored.worktree, stored.path, entry.at))
         if is_change and not selection.is_generated(path):
             changes.setdefault(path, []).append(stored)
     return {path: changes[path] for path in sorted(changes) if not created.get(path)}
 
 
-def is_sidecar(store: Store, worktree: int, path: str) -> bool:
-    """Does the file belong to an ignored database? A pattern such as ``*.db`` does not cover its log."""
+def is_sidecar(store: Store, worktree: int, path: str, at: float) -> bool:
+    """Does the file belong to an ignored database? A pattern such as ``*.db`` does not cover its log.
+
+    A database that was deleted after the Unix time ``at`` still counts.
+    """
     main = sqlite_files.main_path(path)
-    state = store.file(worktree, main) if main else None
-    return state is not None and state.ignored and state.copy.database
+    if not main:
+        return False
+    if state := store.file(worktree, main):
+        return state.ignored and state.copy.database
+    latest = store.latest_entries_of(worktree, main, 1)
+    return bool(latest) and latest[0].entry.at > at and _was_ignored_database(latest[0])
 
 
 def way_back(store: Store, path: str, changes: Sequence[Stored], start: float) -> WayBack | None:

@@ -112,6 +112,19 @@ def test_a_database_that_is_only_sampled_is_named(box):
     assert database.outdated and rows(repo) == [*range(1, 11)]
 
 
+@pytest.mark.parametrize("ignored", ["dev.db*", "*.db"])
+def test_a_change_of_the_log_is_still_named_after_the_database_is_deleted(box, ignored):
+    repo = filled(box, killed=True, ignored=ignored)
+    repo.begin_turn("ana")
+    by_script(repo, "delete from t", killed=True)
+    box.done("sh", "-c", "rm dev.db*")
+    repo.with_recorder(lambda recorder: recorder.record(None, lambda _: Cause()))
+    assert named(repo) == ["dev.db"]
+    (database,) = repo.undo("ana", last=True).ignored
+    repo.synapse("recover", "dev.db", "--at", exact_moment(database.at))
+    assert rows(repo) == [1, 2]
+
+
 def test_reading_is_no_change(box):
     repo = filled(box)
     repo.begin_turn("ana")

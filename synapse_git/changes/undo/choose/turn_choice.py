@@ -52,9 +52,11 @@ class ChosenTurns:
         self.entries = [stored for stored in in_span if self.turn_at(stored.entry.at) in self.writers]
         self._repairs = _repairs(self.agent, self.entries)
         self._included: set[int] = set()
-        for stored in filter(self._is_by_agent, self.entries):
+        own = list(filter(self._is_by_agent, self.entries))
+        last_at = max((stored.entry.at for stored in own), default=self.start)
+        for stored in own:
             # An ignored database stays, and an earlier log beside it would corrupt it.
-            if not changed_databases.is_sidecar(work.store, stored.worktree, stored.path):
+            if not changed_databases.is_sidecar(work.store, stored.worktree, stored.path, last_at):
                 self._included.add(stored.id)
 
     def includes(self, stored: Stored | None) -> bool:
