@@ -240,6 +240,8 @@ def test_completion_offers_verbs_tasks_and_files(box: Box) -> None:
     assert "status" in offered("synapse-git hub st")
     assert "login" in offered("synapse-git release -t ")
     assert "file," in offered("synapse-git claim sr")
+    for verb in ("undo", "redo"):
+        assert offered(f"synapse-git {verb} -- sr") == "file,sr\n"
     for shell in ("bash", "zsh", "fish"):
         assert "_SYNAPSE_GIT_COMPLETE" in box.synapse("completion", shell).out
     assert "'bash', 'zsh', 'fish'" in box.synapse("completion", "tcsh").err

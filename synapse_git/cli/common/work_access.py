@@ -46,6 +46,11 @@ class WriterCommand(Command):
         rest = super().parse_args(ctx, args[:end])
         ctx.meta[OPERANDS_BEFORE_DASHES] = len(ctx.params.get("paths") or ())
         ctx.params["paths"] = (*(ctx.params.get("paths") or ()), *args[end + 1 :])
+        if ctx.resilient_parsing and "--" in args:
+            # Click completes the first argument that was not typed, which would be the writer.
+            for param in self.params:
+                if isinstance(param, click.Argument) and param.name:
+                    ctx.set_parameter_source(param.name, click.core.ParameterSource.COMMANDLINE)
         return rest
 
 
