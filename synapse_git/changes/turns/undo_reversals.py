@@ -19,14 +19,14 @@ def standing(store: Store, versions: FileVersions, worktree: int, since: float) 
         first_ids.setdefault(stored.path, stored.id)
     if not first_ids:
         return []
-    # A redo covers all files of its undo, also those that it has written under a new name.
+    # A redo closes the entries that it reverses, also if it has written their files under a new name.
     redone = store.redone_calls(worktree, since)
     found = []
     for path, first_id in first_ids.items():
         entries = store.entries_from(worktree, path, first_id)
         reversed_ids = reversals(versions, entries)
         for stored in entries:
-            is_reversed = stored.id in reversed_ids or stored.entry.call in redone
+            is_reversed = stored.id in reversed_ids or (stored.entry.call in redone and not stored.status)
             if stored.entry.kind is EntryKind.UNDO and not is_reversed:
                 found.append(stored)
     return sorted(found, key=lambda stored: stored.id)

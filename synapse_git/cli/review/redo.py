@@ -73,11 +73,12 @@ def _carry_out(context: Context, work: Work, name: str | None, typed: CommandLin
         raise Declined(f"There is no preview of turn {name} alone. For {together}: {typed.adding(undo.id)}")
     work = work_access.one_of(context, work, [undo.root], "the files of that undo", typed)
     call, actor = UndoCall(context, work), work_access.acting_agent(context)
+    again = _request_to_repeat(call, undo, pathspecs, typed) if is_one_of_several else None
     body = {"id": undo.id, "agent": actor, "dry_run": dry_run, "paths": repo_paths.paths_to_wire(pathspecs)}
     answer = call.post("/v2/redo", body)
     redone = _read(answer)
-    if name and is_one_of_several and redone.paths:
-        redone = redone._replace(paths=_keep_only(call, undo, int(name), redone.paths, typed))
+    if name and again and redone.paths:
+        redone = redone._replace(paths=_keep_only(call, undo, again, int(name), redone.paths, typed))
         answer["redone"] = repo_paths.paths_to_wire(redone.paths)
         undo = undo._replace(turns=(int(name),))
     if context.json:
@@ -87,26 +88,55 @@ def _carry_out(context: Context, work: Work, name: str | None, typed: CommandLin
     else:
         subject = _subject(context, work, undo)
         is_part_already = undo.touched_turns and not undo.turns
-        if pathspecs and len(redone.paths) < len(undo.paths) and not is_part_already:
+        rest = _other_undo_of_same_turns(undos, undo)
+        leaves_files = pathspecs and len(redone.paths) < len(undo.paths)
+        if (rest or leaves_files) and not is_part_already:
             subject = f"a part of {subject}"
         _print(context, work, subject, redone, dry_run=dry_run)
+        if rest and not dry_run:
+            output.result(f"Another undo took out more of it. To reverse that too: {typed.adding(rest.id)}")
     return 0 if redone.paths else EXIT_REFUSED
 
 
-def _keep_only(call: UndoCall, undo: StandingUndo, number: int, paths: Sequence[str], typed: CommandLine) -> list[str]:
+def _other_undo_of_same_turns(undos: Sequence[StandingUndo], undo: StandingUndo) -> StandingUndo | None:
+    for other in undos:
+        if other.id != undo.id and other.writer == undo.writer and other.touched_turns & undo.touched_turns:
+            return other
+    return None
+
+
+def _request_to_repeat(call: UndoCall, undo: StandingUndo, pathspecs: Sequence[str], typed: CommandLine) -> Request:
+    """The request that takes out what a redo of ``undo`` is about to bring back, and no more. Raises: Declined."""
+    work = call.work
+    for stored in undo.entries:
+        # A line that was typed since could count as a correction, and go with the turns.
+        if not versions.before(work.store, work.tree.root, stored).is_as_left():
+            raise Declined(
+                f"Nothing was redone: {reasons.numbered(undo.turns)} were undone together, "
+                f"and {repo_paths.show(stored.path)} has changed since.\n"
+                f"To bring them back together, and then undo those that you do not want: {typed.adding(undo.id)}"
+            )
+    paths = [glob.escape(path) for path in undo.paths if matches(path, pathspecs)]
+    request = Request(undo.writer, work_access.acting_agent(call.context), paths, turns=undo.turns)
+    has_left_commits = any(place.why == "committed" for place in call.plan(request).left)
+    return request._replace(committed=not has_left_commits)
+
+
+def _keep_only(
+    call: UndoCall, undo: StandingUndo, request: Request, number: int, paths: Sequence[str], typed: CommandLine
+) -> list[str]:
     """An undo of several turns comes back as one, so the others are undone again. Returns the files that stay changed.
 
     Raises: Declined, if the turn cannot stand alone. Then it is undone again too.
     """
-    actor = work_access.acting_agent(call.context)
     others = [other for other in undo.turns if other != number]
-    request = Request(undo.writer, actor, [*map(glob.escape, paths)], turns=others, committed=True)
-    if not call.run(request).outcome.refused:
+    request = request._replace(pathspecs=[*map(glob.escape, paths)])
+    if not call.run(request._replace(turns=others)).outcome.refused:
         as_undone = {stored.path: stored.entry.after for stored in undo.entries}
         unchanged = {path for path, copy in as_undone.items() if versions.matches(copy, call.work.tree.full(path))}
         return [path for path in paths if path not in unchanged]
     why = f"Turn {number} cannot come back without {reasons.numbered(others)}"
-    again = call.run(request._replace(turns=undo.turns, with_corrections=not actor)).outcome
+    again = call.run(request._replace(with_corrections=not request.actor)).outcome
     if not again.id:
         raise Declined(f"{why}. All of them are back now, and could not be undone again.")
     raise Declined(f"{why}, so all stay undone. To bring them back together: {typed.adding(again.id)}")

@@ -40,6 +40,49 @@ def test_some_files_come_back_and_a_renamed_one_under_either_name(talk):
     assert "c: moved back to sub/b" in talk.press("undo")
     assert "a part of turn 1" in talk.press("redo", "1", "--", "sub")
     assert talk.box.done("git", "status", "-s") == " D sub/b\n?? c\n"
+    assert "partly undone" in talk.press("turns")
     talk.press("redo")
     assert "a part of turn 1" in talk.press("undo", "--", "a")
     assert "synapse-git diff 1\n" in talk.press("turns")
+
+
+def test_the_redo_of_one_turn_takes_no_line_that_you_typed_since(talk):
+    talk.turn("wrap", ("a", "line 5", "BEGIN\nline 5"), ("a", "line 6", "line 6\nEND"))
+    talk.turn("rename", ("a", "BEGIN", "START"))
+    talk.press("undo", "1-2")
+    talk.save("a", "line 5", "line 5\nMINE")
+    refusal = talk.press("redo", "2", code=1)
+    assert talk.changed() == ["MINE"]
+    talk.follow(refusal)
+    assert talk.changed() == ["START", "MINE", "END"]
+
+
+def test_the_redo_of_one_turn_leaves_committed_lines_as_the_undo_did(talk):
+    talk.turn("first", ("a", "line 5", "COMMITTED"), "git commit -qam part", ("a", "line 15", "ONE"))
+    talk.turn("second", ("a", "line 25", "TWO"))
+    talk.press("undo", "1-2")
+    talk.press("redo", "2")
+    assert talk.changed() == ["COMMITTED", "TWO"]
+    talk.press("undo", "1-2", "--committed")
+    talk.press("redo", "2")
+    assert talk.changed() == ["TWO"]
+
+
+def test_a_turn_that_is_recovered_into_a_renamed_file_is_no_longer_undone(talk):
+    talk.three_turns()
+    undo_id = talk.press("undo").split()[-1]
+    talk.by_hand("git mv a c; git commit -qm rename")
+    talk.press("recover", ".", "--undo", undo_id)
+    assert "undone" not in talk.press("turns")
+    talk.press("undo")
+    assert talk.changed("c") == ["ONE", "TWO"] and "(undone)" in talk.press("turns")
+
+
+def test_a_redo_names_the_undo_that_holds_the_rest_of_its_turn(talk):
+    talk.turn("both", ("a", "line 5", "ONE"), ("a", "line 25", "TWO"))
+    talk.press("undo", "--", "a:5")
+    talk.press("undo", "1", "--", "a")
+    said = talk.press("redo", "1")
+    assert "a part of turn 1" in said
+    talk.follow(said)
+    assert talk.changed() == ["ONE", "TWO"]

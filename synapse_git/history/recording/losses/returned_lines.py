@@ -25,7 +25,7 @@ from synapse_git.history.recording.losses.earlier_writers import EarlierWriters
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import clipboard, file_owners
-from synapse_git.history.storage.records import UNDO_CALL, Copy, Entry, EntryKind
+from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL, Copy, Entry, EntryKind
 from synapse_git.history.storage.store import Status, Store, Stored
 
 # Earlier removals whose lines are looked for when a file gains some: from that path, and lately from any other.
@@ -113,6 +113,9 @@ class Returns:
         steps = pending_recoveries.reversed_entries(self._store, self._tree.full(draft.path), draft.reading)
         if not steps or steps[0].worktree != self._worktree:
             return False
+        if steps[0].entry.undone and steps[0].path != draft.path:
+            # The file has a new name, so only the call can link this entry to its undo.
+            draft.cause = draft.cause._replace(call=REDO_CALL + steps[0].entry.call.removeprefix(UNDO_CALL))
         added, removed = file_owners.fresh_change(draft.owned, draft.new)
         if _is_reversed(steps[0], draft):
             self._reverse(steps[0], draft)
