@@ -1,5 +1,7 @@
 """Wishes that cut across an undo: one of its turns or files, or its reversal after a commit."""
 
+import pytest
+
 LIMIT = r"printf 'def limit():\n    name = 1\n    size = 10\n    return size\n' >limit.py"
 
 
@@ -86,3 +88,18 @@ def test_a_redo_names_the_undo_that_holds_the_rest_of_its_turn(talk):
     assert "a part of turn 1" in said
     talk.follow(said)
     assert talk.changed() == ["ONE", "TWO"]
+
+
+@pytest.mark.parametrize("by_agent", [False, True])
+def test_walking_back_over_two_turns_that_wrote_one_line_of_a_commit(talk, by_agent):
+    talk.turn("limit", LIMIT, ("a", "line 5", "ONE"))
+    talk.turn("more", ("limit.py", "    size = 10", "    size = 20"), ("a", "ONE", "TWO"))
+    talk.by_hand("git add -A; git commit -qm both")
+    if by_agent:
+        talk.turn("undo that", "synapse-git undo --committed")
+    else:
+        talk.press("undo", "--committed")
+    refusal = talk.press("undo", code=1)
+    assert "    size = 10" in talk.changed("limit.py") and talk.changed() == ["ONE"]
+    talk.follow(refusal)
+    assert talk.changed() == [] and not (talk.root / "limit.py").exists()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from functools import cached_property
 from itertools import dropwhile, groupby
 
 from synapse_git.changes.plumbing import index
@@ -44,7 +45,7 @@ class Uncommitted:
 
     def changes(self) -> list[Change]:
         """From the first chosen one that can be uncommitted. What came before the file was last clean cannot."""
-        if self._work.store.file(self._work.worktree, self._path) is None:
+        if self._work.store.file(self._work.worktree, self._path) is None or self._came_back_from_commit:
             return []
         changes = self._lineage.changes
         count = file_versions.since_clean(undo_reversals.with_redos_as_pops(map(_as_entry, reversed(changes))))
@@ -72,7 +73,7 @@ class Uncommitted:
         first, since = self._own[0], self.head_then
         if first.stored and first.stored.entry.was_by_git:
             since = first.before  # a resolution may only remove lines of the conflict, which HEAD never had
-        if self.shows_in(self.head, since=since):
+        if self.shows_in(self.head, since=since) or self._came_back_from_commit:
             return [Left(self._path, "committed")]
         return []
 
@@ -92,6 +93,31 @@ class Uncommitted:
         has_additions = bool((new - old) & +net)
         has_removals = bool((old - new) & -net)
         return has_additions or has_removals or is_same(version, own[-1].after)
+
+    @cached_property
+    def _came_back_from_commit(self) -> bool:
+        """Has the undo of a later, committed turn brought back lines of the turns?
+
+        HEAD lacks those lines, but has the code around them. Taking out only them would break it.
+        """
+        versions, last = self._versions, self._own[-1]
+        if last.stored is None:
+            return False
+        added = self._texts(last.after) - self._texts(self._own[0].before)
+        for stored in self._work.store.entries_from(self._work.worktree, self._path, last.stored.id):
+            is_standing_undo = stored.entry.kind is EntryKind.UNDO and stored.status
+            if not is_standing_undo or versions.at_head(stored) == versions.at_head(last.stored):
+                continue
+            undo = versions.change(stored)
+            before, after, in_head = self._texts(undo.before), self._texts(undo.after), self._texts(self.head)
+            returned = (after - before) & (after - in_head) & added
+            if taken := before - after:
+                was_committed = bool(taken & (in_head - self._texts(self.head_then)))
+            else:  # the later turn only deleted, which HEAD cannot show
+                was_committed = self.shows_in(self.head, since=self.head_then)
+            if returned and was_committed:
+                return True
+        return False
 
     def _by_full_replay(self, lines: Sequence[Line]) -> list[Line] | None:
         """Among equal lines, only a replay with the earlier turns tells which ones a commit of some turns has had."""
