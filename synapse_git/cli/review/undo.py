@@ -306,7 +306,7 @@ def _print(context: Context, target: _Target, answer: UndoAnswer) -> None:
     if outcome.left:
         commands = advice.after(outcome)
     elif outcome.turns and not ways_on.changed_paths(outcome):
-        commands = advice.for_previous_turn(report.turns[0])
+        commands = advice.for_previous_turn(report.turns[0]) or advice.for_listing()
     said = "\n".join(report.lines(commands))
     if outcome.preview:
         pager.show(outcome.preview.patch, work.tree.root, context.env)

@@ -86,6 +86,11 @@ class UndoAdvice(NamedTuple):
                     return lines
         return []
 
+    def for_listing(self) -> list[str]:
+        """Where to look next if no undo is left to offer."""
+        listing = CommandLine(["turns"], (), self.context.directory_option)
+        return [f"To list the turns: {listing}"]
+
     def command(self, request: Request) -> CommandLine:
         with_lines = {glob.escape(lines.path) for lines in request.lines}
         specs = [spec for spec in request.pathspecs if spec not in with_lines]

@@ -112,11 +112,8 @@ def _explain_halt(advice: UndoAdvice, step: NextTurn) -> list[str]:
         commands = [*advice.for_turn(turn, as_last=True), *advice.for_previous_turn(turn)]
         return [f"Nothing was undone: {name} is still running, and has changed files.", *commands]
     why = absence.explain(advice.work, turn, advice.asked.pathspecs, advice.asked.actor)
-    return [
-        f"Stopped at {name}: {why}. Nothing was undone.",
-        *_ways_back(advice, turn),
-        *advice.for_previous_turn(turn),
-    ]
+    commands = [*_ways_back(advice, turn), *advice.for_previous_turn(turn)] or advice.for_listing()
+    return [f"Stopped at {name}: {why}. Nothing was undone.", *commands]
 
 
 def _ways_back(advice: UndoAdvice, turn: Turn) -> list[str]:

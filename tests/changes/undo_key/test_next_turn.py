@@ -42,6 +42,13 @@ def test_it_stops_at_a_turn_without_edits_to_take_and_prints_the_next_command(ta
     assert talk.changed() == []
 
 
+def test_it_prints_a_next_command_even_if_all_turns_are_stashed(talk):
+    talk.turn("old", ("a", "line 2", "OLD"))
+    talk.by_hand("git stash -q")
+    said = talk.press("undo", code=1)
+    assert "in the stash" in said and said.rstrip().endswith("synapse-git turns")
+
+
 @pytest.mark.parametrize("is_cleared", [True, False])
 def test_it_stops_before_an_earlier_session(talk, claude, is_cleared):
     talk.turn("old", ("a", "line 2", "OLD"))
