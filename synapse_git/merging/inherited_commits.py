@@ -28,6 +28,7 @@ class UnmergedCommit(NamedTuple):
     ``is_of_base``: that is the remote's side of a local base, or the local side of the remote's main.
     ``dropped_by``: the remote's base, such as ``origin/main``, if that once had it. Otherwise ''.
     ``is_abandoned``: ``source`` has since dropped or reworded it, or was deleted.
+    ``original``: the id that such a commit had there, before any rebase of this branch.
     ``is_pushed``: the base is a remote's, and ``source`` has pushed this very change and still has it.
     """
 
@@ -40,6 +41,7 @@ class UnmergedCommit(NamedTuple):
     dropped_by: str = ""
     is_abandoned: bool = False
     is_pushed: bool = False
+    original: str = ""
 
     @property
     def identity(self) -> tuple[str, str]:
@@ -89,7 +91,8 @@ def unmerged(
                 is_pushed = commit.id in pushed.get(source, ())
                 commits[index] = commit._replace(source=source, is_of_base=source == other_side, is_pushed=is_pushed)
             elif source != remote:  # `dropped` has judged the remote's
-                commits[index] = commit._replace(source=source, is_abandoned=True)
+                original = search.original_of(commit)
+                commits[index] = commit._replace(source=source, is_abandoned=True, original=original)
     return commits
 
 
@@ -151,6 +154,14 @@ class _Search:
                     else:
                         abandoned.setdefault(commit, parent.ref)
         return abandoned | found
+
+    def original_of(self, commit: UnmergedCommit) -> str:
+        """The id with which an inherited commit came into the branch."""
+        for start in self._starts.starts():
+            for brought in self._unmerged(start.commit):
+                if brought.identity == commit.identity and brought.id not in self._ids:
+                    return brought.id
+        return commit.id
 
     def pushed_by(self, source: Ref, tip: str, lines: Mainlines) -> set[str]:
         """The ids of the commits that both ``source`` and its pushed copy have.

@@ -90,7 +90,7 @@ def seen_by(agent: Applicant, commits: Sequence[UnmergedCommit]) -> list[Unmerge
     """Count a commit as the branch's own if this session made it, and its first branch has dropped it."""
     seen = []
     for commit in commits:
-        if commit.is_abandoned and _has_made(agent, commit.id):
+        if commit.is_abandoned and _has_made(agent, commit.original):
             seen.append(commit._replace(source=None, is_abandoned=False))
         else:
             seen.append(commit)
