@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from synapse_git.history.lines import line_owners, same_file
-from synapse_git.history.lines.line_owners import FRESH, Line
+from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import YOU, Cause
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.drafts import Draft
@@ -23,6 +24,7 @@ def follow(drafts: Sequence[Draft]) -> None:
     """``drafts``: those of one pass."""
     _follow_committed(drafts)
     _follow_new_head(drafts)
+    _follow_back(drafts)
     created = {draft.path: draft for draft in drafts if draft.new.texts and not (draft.reading.base or draft.old.mode)}
     by_blob = {draft.new.blob: draft for draft in created.values()}
     for source in drafts:
@@ -101,6 +103,21 @@ def _follow_new_head(drafts: Sequence[Draft]) -> None:
                 # What is still removed under the new name is not lost.
                 _, removed = line_owners.fresh_change(target.owned.lines or ())
                 source.undone = divide(source.undone, Counter(), removed).missing
+
+
+def _follow_back(drafts: Sequence[Draft]) -> None:
+    """A file gets its committed name back. What was removed under the other name stays its remover's."""
+    returned = {}
+    for draft in drafts:
+        if draft.reading.base and draft.reading.old and not draft.old.mode and draft.new.texts:
+            returned[draft.new.blob] = draft
+    for source in drafts:
+        state, target = source.reading.old, returned.get(source.old.blob)
+        if state is None or target is None or source.new.mode or source.cause.restores:
+            continue
+        for line in state.ownership.with_text(source.old.texts).lines or ():
+            if line.removed_by:
+                target.returned.append(Undone(line.removed_by, removed=(fingerprint(line.text),)))
 
 
 def _in_head(lines: Sequence[Line]) -> list[bytes]:

@@ -133,3 +133,16 @@ def test_a_removal_between_two_renames_outlasts_their_undo(box, deleter, deleted
     repo.run("ana", "mv between new")
     assert repo.undo("ana").left == []
     assert repo.picture() == {"old": (expected.encode(), False)}
+
+
+@pytest.mark.parametrize(("deleted", "name"), [("extra\n", "new"), ("extra\n", "old"), ("line 5\n", "old")])
+def test_a_removal_outlasts_two_renames_also_if_it_leaves_no_line_owner(box, deleted, name):
+    repo = Recorded(box, {"old": HEAD})
+    repo.write("you", "old", YOURS + "extra\n")
+    expected = repo.read("old").replace(deleted, "")
+    repo.run("ana", "mv old between")
+    repo.edit("ana", "between", "line 9\n", "by ana\n")
+    repo.edit("you", "between", deleted, "")
+    repo.run("ana", f"mv between {name}")
+    assert repo.undo("ana").left == []
+    assert repo.picture() == {"old": (expected.encode(), False)}

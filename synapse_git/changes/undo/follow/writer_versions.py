@@ -70,9 +70,8 @@ class WriterVersions:
                 candidate = self._before_last_writes(path, is_old_name=path in renames)
             if candidate:
                 candidates[path] = candidate
-        for old, new in renames.items():
-            if old in candidates and self._reverts_others_removal(candidates[old].earlier, self._files[new]):
-                del candidates[old]
+        for path in self._with_returning_removals(candidates, renames):
+            del candidates[path]
         # A file that drops out may be the other end of another move.
         while True:
             is_last_everywhere = not self._choice.request.pathspecs and paths & self._files.keys() <= candidates.keys()
@@ -213,6 +212,19 @@ class WriterVersions:
 
     # ---- moves between files ----
 
+    def _with_returning_removals(self, candidates: Mapping[str, _Candidate], renames: Mapping[str, str]) -> set[str]:
+        """The paths whose earlier version has a line that somebody else has removed under another name."""
+        removed = self._removed_under_passing_names()
+        paths = set()
+        for path, candidate in candidates.items():
+            if path in renames and self._reverts_others_removal(candidate.earlier, self._files[renames[path]]):
+                paths.add(path)
+            elif returning := removed & candidate.code:
+                by_owners = self._by_owners(self._files.get(renames.get(path, path)))
+                if by_owners and returning - _code_of(by_owners.content).keys():
+                    paths.add(path)
+        return paths
+
     def _reverts_others_removal(self, earlier: Earlier, renamed: FileWork) -> bool:
         """Would the ``earlier`` version of the old name bring back a line that somebody else has removed?
 
@@ -228,6 +240,23 @@ class WriterVersions:
         returning -= Counter(map(line_matching.fingerprint, line_matching.split(by_owners.content or b"")))
         removed = (line.text for line in renamed.owned.lines or () if self._strip(line.removed_by))
         return any(line_matching.fingerprint(text) in returning for text in removed)
+
+    def _removed_under_passing_names(self) -> set[bytes]:
+        """The code that others have removed from files which the writer made, and has moved on since.
+
+        The line owners have no record of an uncommitted line that its own writer has removed.
+        """
+        removed: set[bytes] = set()
+        for trail in self._choice.trails.values():
+            if trail.own[0].at_head or trail.own[-1].after.mode:
+                continue
+            for entry in trail.others:
+                if entry.kind is not EntryKind.EDIT or not (entry.before and entry.after.mode):
+                    continue
+                before, after = steps.load(self._work, entry.before), steps.load(self._work, entry.after)
+                if before and after:
+                    removed.update(_code_of(before.content) - _code_of(after.content))
+        return removed
 
     def _half_moves(
         self, candidates: Mapping[str, _Candidate], undisturbed: Collection[str], *, is_last_everywhere: bool
