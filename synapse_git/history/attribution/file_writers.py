@@ -163,14 +163,15 @@ class Inquiry:
         only_an_edit = len(self._suspects) == 1 and self._suspects[0].step.kind is Kind.EDIT
         return not only_an_edit and any(suspect.has_text for suspect in self._suspects)
 
-    @property
-    def may_be_a_reset_or_pop(self) -> bool:
+    def may_be_a_reset_or_pop(self, finding: Finding) -> bool:
         """May a step of Git have made the change, although another step of the call writes the file too?"""
         purposes = {suspect.step.purpose for suspect in self._suspects}
         if Purpose.CHECKS_OUT not in purposes or len(purposes) == 1:
             return False
         pops = any(call.stashes for call in self._calls.values())
-        return self._changed.clean or (pops and self._may_be_from_git)
+        # A script is also taken for the writer of a deletion that its text does not show.
+        is_unproven = finding.is_whole_edit and finding.evidence < Evidence.WORDS
+        return self._changed.clean or ((pops or is_unproven) and self._may_be_from_git)
 
     def whole(self) -> Finding:
         return evidence.without_text(self._suspects)
@@ -254,13 +255,19 @@ class Inquiry:
     def _is_meant_to_write(self, suspect: Suspect) -> bool:
         match suspect.step.purpose:
             case Purpose.WRITES:
-                return True
+                return not self._has_finished(suspect)
             case Purpose.RUNS:
                 return False
             case Purpose.CHECKS_OUT:
                 return self._may_be_from_git
             case Purpose.COMMITS:
                 return self._may_be_by_hooks(suspect)
+
+    def _has_finished(self, suspect: Suspect) -> bool:
+        """Has it made its only change of the file? In ``mv a b && pytest``, a later one may be the person's save."""
+        # Of two such steps, it is not known which has made the earlier change.
+        instant = [other for other in self._suspects if other.step.writes_once]
+        return instant == [suspect] and suspect.earlier is Earlier.WROTE
 
     def _may_be_by_hooks(self, commit: Suspect) -> bool:
         if self._changed.clean:  # hooks also put the unstaged changes aside

@@ -77,6 +77,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     ``is_patch``: it applies a patch, which somebody else may have written.
     ``is_literal``: it writes its text as it is, like ``echo``, and does not replace words within a line.
     ``name``: for messages, such as ``go build``.
+    ``writes_once``: it changes each target at one moment, as ``mv`` does, and the call does not repeat it.
     """
 
     kind: Kind
@@ -91,6 +92,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     purpose: Purpose = Purpose.WRITES
     name: str = ""
     role: JobRole = JobRole.UNKNOWN
+    writes_once: bool = False
 
     def has_target(self, path: str, within: str = "") -> bool:
         """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""

@@ -111,7 +111,7 @@ class Calls:
         restores = pending_recoveries.is_announced(self._store, full, reading)
 
         def concluded(finding: Finding) -> Cause:
-            if not inquiry.may_be_a_reset_or_pop:  # a later step that names the file has yet to write it
+            if not inquiry.may_be_a_reset_or_pop(finding):  # a later step that names the file has yet to write it
                 self._writes.note(changed, finding)
             return inquiry.cause(finding)
 

@@ -341,6 +341,7 @@ class Recorder:
                 for entry in kept.get(one.path, ()):
                     self.store.put_entry(self.id, one.path, entry)
             blocks.save()
+            git_returns.give_back_renamed(self.id, drafts)
             committed_touch_ups.mark(self.store, self.id, drafts)
             self.store.synced(self.id, head)
         self.head = head

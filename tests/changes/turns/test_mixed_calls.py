@@ -102,6 +102,53 @@ def test_a_stash_that_is_recorded_before_the_same_call_drops_it_is_undone(box, r
     assert (clone.shown("you"), clone.needs("loss")) == (["+MINE", "+NOTES"], [])
 
 
+@pytest.mark.parametrize(
+    "steps",
+    [
+        ("git stash -q", "git mv long moved", "git stash pop -q"),
+        ("cp long copy", "git checkout -q long", "mv copy long", put(60, "AGENT")),
+        ("git stash -q", "git stash pop -q", put(60, "AGENT")),
+    ],
+)
+def test_your_changes_stay_yours_when_a_slow_call_takes_them_out_and_brings_them_back(box, repo, steps):
+    clone = Clone(box)
+    before = (repo / "long").read_text().replace("line 20\n", "")
+    box.write("long", before)
+    clone.slow_turn(*steps)
+    assert clone.shown("you") == ["+MINE", "+NOTES"]
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / "long").read_text() == before
+
+
+@pytest.mark.parametrize("is_slow", [False, True])
+def test_a_script_after_a_reset_does_not_get_the_commits_deletion(box, repo, is_slow):
+    clone = Clone(box)
+    before = (repo / "long").read_text().replace("line 20\n", "")
+    box.write("long", before)
+    clone.turn("git commit -qm mine long")
+    steps = ("git reset -q HEAD~", put(60, "AGENT"))
+    if is_slow:
+        clone.slow_turn(*steps)
+    else:
+        clone.turn(" && ".join(steps))
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / "long").read_text() == before
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        ("git stash -q", "git mv long moved && git stash pop -q"),
+        ("git add notes && git commit -qm mine long notes", "git mv long moved; mv notes docs", "git reset -q HEAD~"),
+    ],
+)
+def test_your_lines_that_come_back_in_a_renamed_file_outlast_the_undo_of_its_mover(box, repo, commands):
+    clone = Clone(box)
+    clone.turn(*commands)
+    box.done("synapse-git", "undo", clone.agent.name)
+    assert clone.shown("you") == ["+MINE", "+NOTES"]
+
+
 def test_a_doubtful_line_is_not_parted_from_the_line_that_it_replaces(box, repo):
     clone = Clone(box)
     clone.turn("git stash -q", "git rebase -q main", f"git stash pop -q && {RENAME}")

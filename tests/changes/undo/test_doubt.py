@@ -226,3 +226,26 @@ def test_a_correction_during_another_agents_build_is_not_reversed(box, clone):
     clone.agent.end(call)
     assert "ask first" in clone.agent.heard() and "ask first" in owner.heard_by_next_call()
     assert "debug" not in read(clone, "new.py")
+
+
+@pytest.mark.parametrize(("step", "path"), [("git mv long moved", "moved"), ("chmod +x long", "long")])
+def test_a_save_during_the_tests_that_follow_a_move_or_chmod_stays(box, repo, step, path):
+    clone = Clone(box)
+    before = read(clone, "long")
+    clone.agent.event("UserPromptSubmit", prompt="fix it")
+    call = clone.agent.begin("Bash", {"command": f"{step} && pytest"})
+    clone.agent.shell(f"{step} && synapse-git diff")
+    until_files_are_newer(box)
+    clone.sh(f"echo saved by hand >>{path}")
+    clone.agent.end(call)
+    clone.agent.event("Stop")
+    assert "may be your edit" in box.done("synapse-git", "undo", "--last")
+    assert read(clone, "long") == f"{before}saved by hand\n"
+
+
+def test_a_move_that_the_call_repeats_is_the_agents_each_time(box, repo):
+    clone = Clone(box)
+    before = read(clone, "long")
+    clone.slow_turn("sed 1d long >next && mv next long", "sed 1d long >next && mv next long")
+    box.done("synapse-git", "undo", "--last")
+    assert read(clone, "long") == before

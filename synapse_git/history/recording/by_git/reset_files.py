@@ -74,7 +74,9 @@ class ResetFiles:
         added = _lines(content) - _lines(self._content(reading.base))
         missing = added - _lines(reading.stored or b"")
         if reading.mode and not missing:
-            return False  # they are in place, and are found by their text
+            # They are in place, and are found by their text. But a script could get the commit's deletions.
+            deleted = _lines(self._content(reading.base)) - _lines(content)
+            return bool(added and deleted) and deleted.isdisjoint(_lines(reading.stored or b""))
         for other, _ in self._written:
             if other.stored == content:
                 return True

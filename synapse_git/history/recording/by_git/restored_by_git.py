@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
 from itertools import groupby, islice
@@ -18,8 +18,8 @@ from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import AgentSession
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.history.lines import line_owners
-from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines import line_order, line_owners, same_file
+from synapse_git.history.lines.line_matching import equal_pairs, fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Writer, Writers
 from synapse_git.history.recording.by_git import committed_lines
@@ -27,17 +27,17 @@ from synapse_git.history.recording.checkout.head_path import HeadPath
 from synapse_git.history.recording.checkout.reading import has_content, may_be_from_git
 from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Commit, Stash, Stashes
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.drafts import Draft, recorded_content
 from synapse_git.history.recording.losses import returned_lines
 from synapse_git.history.storage import file_owners, makers, turns
-from synapse_git.history.storage.file_owners import EXISTS, Content, Owned
+from synapse_git.history.storage.file_owners import EXISTS, Content, Owned, Ownership
 from synapse_git.history.storage.records import FileState
-from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import git, uncommitted
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _PERSONS: Writers = frozenset({PERSON})
-# Of each stash entry, this many files that HEAD lacks are tried as a file's other name.
+# This many files that HEAD lacks are tried as a file's other name.
 _MAX_RENAMED = 20
 
 
@@ -76,6 +76,51 @@ class GitReturns:
             committed_lines.record(self._store, draft.path, reading.base_key, before, after)
 
     # ---- HEAD has moved away from under the file ----
+
+    def give_back_renamed(self, worktree: int, drafts: Sequence[Draft]) -> None:
+        """A reset has taken lines out of a commit after their file was renamed. They are not the mover's.
+
+        The file under the new name has not changed, and so has no draft. Call it once ``drafts`` are stored.
+        """
+        deleted = []
+        for draft in drafts:
+            state = draft.reading.old
+            if state and state.base != draft.reading.base_key and not (draft.old.mode or draft.new.mode):
+                deleted.append((draft, state.ownership.owners))
+        if not (deleted and self.head_path.has_reset and self._has_old_head):
+            return
+        states = self._store.files(worktree, FileSet.NOT_IGNORED)
+        new_files = {path: state for path, state in states.items() if not state.base}
+        for draft, movers in deleted:
+            previous = self._tree.objects.entry(self._old_head, draft.path)
+            committed = self._content(previous).texts
+            name = os.path.basename(draft.path)
+            for path in sorted(new_files, key=lambda path: os.path.basename(path) != name)[:_MAX_RENAMED]:
+                texts = recorded_content(new_files[path], self._store.blobs).texts
+                if committed and texts and same_file.is_same(committed, texts):
+                    state = new_files.pop(path)
+                    owned = self._with_lines_returned(draft, previous, state.ownership.with_text(texts), movers)
+                    self._store.put_file(worktree, path, replace(state, ownership=Ownership.of(owned)))
+                    break
+
+    def _with_lines_returned(self, deleted: Draft, previous: TreeEntry | None, moved: Owned, movers: Writers) -> Owned:
+        """``moved``, in which the lines that only the commit's version ``previous`` had have their earlier writers."""
+        if moved.lines is None:
+            return moved
+        added = Counter(self._change(deleted.reading.base, previous).added)
+        writers: dict[bytes, list[Writers]] = {}
+        for hunk in self._with_earlier_writers(deleted, previous, added, Counter(), is_whole=False):
+            for text in hunk.added:
+                writers.setdefault(text, []).append(hunk.owners)
+        lines = list(moved.lines)
+        # A bracket or a blank line of the commit has equal ones that are still committed.
+        in_head = self._content(deleted.reading.base).texts or ()
+        unchanged = {index for _, index in equal_pairs(in_head, [line.text for line in lines])}
+        for index, line in enumerate(lines):
+            waiting = writers.get(fingerprint(line.text))
+            if waiting and index not in unchanged and line_order.overlap(line.added_by, movers):
+                lines[index] = line._replace(added_by=waiting.pop(0))
+        return moved._replace(lines=lines)
 
     def _follow_reset(self, draft: Draft) -> bool:
         """Does the file have changes that HEAD had until now, as after ``reset --soft`` or an amend that drops them?"""

@@ -26,6 +26,10 @@ class HeadPath:
         return self._moves is None or any(move.message.startswith("commit") for move in self._moves)
 
     @property
+    def has_reset(self) -> bool:
+        return any(move.message.startswith("reset:") for move in self._moves or ())
+
+    @property
     def has_only_advanced(self) -> bool:
         if not self._moves:
             return False

@@ -5,6 +5,7 @@ A line that somebody types again is its typist's.
 
 from __future__ import annotations
 
+import os
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -80,6 +81,23 @@ class Returns:
         self._follow_removals(draft)
         if draft.cause.restores:
             EarlierWriters(self._store, self._worktree, self._tree, draft.path, draft.cause).give_back(draft)
+        elif draft.cause.writer.agents and not draft.cause.exact:
+            self._follow_backup(draft)
+
+    def _follow_backup(self, draft: Draft) -> None:
+        """An agent has reset the file, and now restores its own copy. Because of that copy, no loss is on record."""
+        reading = draft.reading
+        if reading.old or not reading.base:
+            return
+        latest = self._store.latest_entries_of(self._worktree, draft.path, 1)
+        if not latest:
+            return
+        reset = latest[0].entry
+        if reset.lost or reset.kind is not EntryKind.EDIT or not reset.writer.has_same_actor(draft.cause.writer):
+            return
+        has_same_head = reset.at_head == reading.base_key and not reset.rebased
+        if has_same_head and reset.ownership and _has_content(draft, reset.before):
+            draft.owned = reset.ownership.with_text(draft.new.texts)
 
     def _follow_removals(self, draft: Draft) -> None:
         """Find the losses, stashes and undos that ``draft`` reverses."""
@@ -238,22 +256,26 @@ class Returns:
         return is_spelled_out or (is_one_line and not was_deleted)
 
     def _stashed_under_old_name(self, draft: Draft) -> Iterator[Stored]:
-        """Git applies a stash entry to a file that commits have renamed since."""
-        if not (draft.reading.base and draft.owned.lines and self._stashed_and_gone):
+        """Git applies a stash entry to a file that commits or `git mv` have renamed since."""
+        if not (draft.owned.lines and self._stashed_and_gone):
             return
-        in_head = [line.text for line in draft.owned.lines if not line.added_by]
+        original = draft.old.texts or draft.new.texts or ()
+        if draft.reading.base:
+            original = [line.text for line in draft.owned.lines if not line.added_by]
         for stored, texts in self._stashed_and_gone:
-            if same_file.is_same(texts, in_head):
+            if stored.path != draft.path and same_file.is_same(texts, original):
                 yield stored
 
     @cached_property
     def _stashed_and_gone(self) -> list[tuple[Stored, list[bytes]]]:
-        """The newest stashed changes of committed files that HEAD has no longer, with the lines that it had."""
+        """The newest stashed changes of committed files whose names are gone, with the lines that HEAD had."""
         objects = self._tree.objects
         found: list[tuple[Stored, list[bytes]]] = []
         for stored in self._store.stashed_removals(self._worktree):
             blob = stored.entry.base.partition(" ")[2]
-            if blob and len(found) < _MAX_RENAMED and objects.entry(self._head, stored.path) is None:
+            if not blob or len(found) >= _MAX_RENAMED:
+                continue
+            if objects.entry(self._head, stored.path) is None or not os.path.lexists(self._tree.full(stored.path)):
                 found.append((stored, line_matching.split(objects.read(blob, HISTORY_MAX_FILE_BYTES) or b"")))
         return found
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import stat
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
@@ -33,6 +34,7 @@ _INTERPRETER_VALUED = "c e E p r W X I eval print require import input-type"
 _STREAM_EDITORS = ("sed", "gsed", "perl")
 # These pass their text on unchanged. A redirection is a command without a program.
 _LITERAL_WRITERS = ("", "echo", "cat", "tee")
+_INSTANT_WRITERS = ("mv", "chmod", "touch")
 _READS_ANOTHER_FILE = re.compile(r"[;{}/\d$\n] ?[rR] ")  # sed's commands
 _PATCHED_FILE = re.compile(r"^(?:---|\+\+\+|(?:rename|copy) (?:from|to)) (?:[ab]/)?([^\t\r\n]+)", re.MULTILINE)
 _PATCH_CHECKS = frozenset({"--check", "--stat", "--numstat", "--dry-run", "--cached"})
@@ -50,7 +52,7 @@ def steps_of(intent: Intent, tool_input: object, around: Surroundings) -> tuple[
         steps = [*reader.of_tool(intent, tool_input), *reader.of_commands(intent.commands)]
     except _TooLong:
         return None
-    return tuple(dict.fromkeys(steps))
+    return tuple(replace(step, writes_once=False) if count > 1 else step for step, count in Counter(steps).items())
 
 
 class _StepReader:
@@ -82,8 +84,10 @@ class _StepReader:
         processed = _processed_texts(commands)
         for command in writing:
             name, role = purposes.name_of(command), purposes.role_of(command, _script_file(command))
+            is_instant = command.program in _INSTANT_WRITERS or programs.git_verb(command) == "mv"
             for step in self._of_command(command, processed):
-                yield replace(step, name=name, role=role)
+                writes_once = is_instant and bool(step.targets) and not command.order.repeats
+                yield replace(step, name=name, role=role, writes_once=writes_once)
 
     def _of_command(self, command: Command, processed: set[str]) -> Iterator[WritingStep]:
         if any(change.path for change in command.changes):
