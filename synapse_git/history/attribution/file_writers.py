@@ -168,10 +168,12 @@ class Inquiry:
         purposes = {suspect.step.purpose for suspect in self._suspects}
         if Purpose.CHECKS_OUT not in purposes or len(purposes) == 1:
             return False
+        if self._changed.clean:
+            return True
         pops = any(call.stashes for call in self._calls.values())
         # A script is also taken for the writer of a deletion that its text does not show.
         is_unproven = finding.is_whole_edit and finding.evidence < Evidence.WORDS
-        return self._changed.clean or ((pops or is_unproven) and self._may_be_from_git)
+        return (pops or is_unproven) and self._may_be_from_git
 
     def whole(self) -> Finding:
         return evidence.without_text(self._suspects)

@@ -76,7 +76,8 @@ class ResetFiles:
         if reading.mode and not missing:
             # They are in place, and are found by their text. But a script could get the commit's deletions.
             deleted = _lines(self._content(reading.base)) - _lines(content)
-            return bool(added and deleted) and deleted.isdisjoint(_lines(reading.stored or b""))
+            are_still_deleted = deleted.isdisjoint(_lines(reading.stored or b""))
+            return bool(added and deleted) and are_still_deleted
         for other, _ in self._written:
             if other.stored == content:
                 return True
