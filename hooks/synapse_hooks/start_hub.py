@@ -22,6 +22,7 @@ from synapse_git.base.constants import (
     CLIENT_DEADLINE_SECONDS,
     HOOK_DEADLINE_SECONDS,
     HOOK_START_DEADLINE_SECONDS,
+    MAX_HOOK_PAYLOAD_BYTES,
     MAX_NOTE_BYTES,
 )
 from synapse_git.base.errors import AnotherHub, HubUnreachable, Refused, SynapseError
@@ -77,6 +78,8 @@ def answer(request: bytes, env: Mapping[str, str], *, late: bool = False, startu
 
 def _for_agent(request: bytes, env: Mapping[str, str], startup_s: float, *, late: bool) -> str:
     """Raises: SynapseError."""
+    if len(request) > MAX_HOOK_PAYLOAD_BYTES and (refusal := _over_the_limit(request)):
+        return refusal
     left_s = AGENT_HOOK_DEADLINE_SECONDS - (_SCRIPT_WAIT_S if late else 0.0)
     left_s -= min(len(request) * _PARSE_S_PER_BYTE, _LONGEST_PARSE_S)
     # The agent's timeout includes our imports, and those of `_unchecked` take about as long again.
@@ -85,6 +88,17 @@ def _for_agent(request: bytes, env: Mapping[str, str], startup_s: float, *, late
     with git.deadline(left_s):
         here = checkout.around_hook(os.getcwd(), env)
     return _ask(request, checkout_ids.under(env, here.outer.common_dir), HOOK_DEADLINE_SECONDS, deadline)
+
+
+def _over_the_limit(request: bytes) -> str:
+    """The answer to a call that no hub would check, else ''. Sending so much could outlast the agent's timeout."""
+    from synapse_hub.guard.calls import unchecked
+    from synapse_hub.guard.transport import hook_call
+
+    call = hook_call.parse_loosely(request)
+    if len(call.given) <= MAX_HOOK_PAYLOAD_BYTES:
+        return ""
+    return unchecked.answer(call.arguments, call.given, call.directory, unchecked.TOO_LARGE)
 
 
 def _unchecked(request: bytes, why: str, *, is_busy: bool) -> str:

@@ -250,9 +250,7 @@ class Hooks:
             why = f"this hook is of another version ({error}). Bring it up to date: synapse-git install"
             return _cannot_check(hook_call.parse_loosely(raw), why)
         if len(call.given) > MAX_HOOK_PAYLOAD_BYTES:
-            return _cannot_check(
-                call, f"its input is over the limit of {MAX_HOOK_PAYLOAD_BYTES >> 20} MiB. Split it up"
-            )
+            return _cannot_check(call, unchecked.TOO_LARGE)
         try:
             if hub_process.is_older(call.release):
                 self._on_old_hook(call.directory)

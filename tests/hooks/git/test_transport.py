@@ -33,9 +33,9 @@ def _payload(box, command):
 def _before(box, command, **env):
     """What Claude Code is told before it runs ``command``."""
     configuration.install_launcher(box.env)
+    hook, payload = configuration.launcher(box.env), _payload(box, command)
     began = time.monotonic()
-    hook = configuration.launcher(box.env)
-    ended = box.run(hook, "claude", "PreToolUse", stdin=_payload(box, command), env=env)
+    ended = box.run(hook, "claude", "PreToolUse", stdin=payload, env=env)
     assert ended.code == 0 and time.monotonic() - began < AGENTS_TIMEOUT_S
     return ended.json().get("hookSpecificOutput", {})
 
@@ -114,9 +114,13 @@ def test_a_large_call_is_checked_while_the_hub_starts(own_hub):
     assert "src/b.py is held by bob" in until(verdict_of_a_new_hub, timeout_s=120)
 
 
-def test_a_call_over_the_limit_is_denied_with_the_limit(box, repo):
-    told = _before(box, "echo " + "x" * (MAX_HOOK_PAYLOAD_BYTES + 200_000) + "; git reset --hard")
+@pytest.mark.parametrize("hub_runs", [True, False])
+def test_a_call_over_the_limit_is_denied_with_the_limit(own_hub, hub_runs):
+    if not hub_runs:
+        own_hub.stop_hub()
+    told = _before(own_hub, "echo " + "x" * (MAX_HOOK_PAYLOAD_BYTES + 200_000) + "; git reset --hard")
     assert told["permissionDecision"] == "deny" and "64 MiB" in told["permissionDecisionReason"]
+    assert bool(own_hub.hub_pid()) == hub_runs
 
 
 def test_without_a_working_hub_only_harmless_calls_pass(own_hub):

@@ -23,6 +23,7 @@ from synapse_hub.guard.shell.model.effects import Removes, Unknown, Writes
 from synapse_hub.guard.shell.parser import TooComplex, read
 
 TOO_SLOW = f"the check took more than {AGENT_CHECK_DEADLINE_SECONDS:g} s"
+TOO_LARGE = f"its input is over the limit of {MAX_HOOK_PAYLOAD_BYTES >> 20} MiB. Split it up"
 REPEAT = "Nothing was changed. Repeat the call. If it keeps failing, tell the user to run: synapse-git doctor"
 
 # For a payload that cannot be decoded, only its words are left to go by.
