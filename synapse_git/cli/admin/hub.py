@@ -27,6 +27,8 @@ from synapse_git.client import hub_client
 
 # What programs build on; the hub tells more.
 _TOLD = ("socket", "pid", "version", "hub_id", "seq", "journal")
+# We cannot watch the progress of a hub that the service manager starts, so this allows for a busy machine.
+_SERVICE_START_S = 30.0
 
 hub = Group("hub", "Manage the hub, the background process that grants claims.")
 
@@ -305,7 +307,7 @@ def _start(context: Context, wanted: Service) -> None:
             raise HubUnreachable(
                 f"{wanted.manager} did not start the hub: {ended.said}. Run this in a login session:\n{left}"
             )
-    deadline = time.monotonic() + CLIENT_DEADLINE_SECONDS
+    deadline = time.monotonic() + _SERVICE_START_S
     while not hub_client.serving(context.env):
         if time.monotonic() > deadline:
             raise HubUnreachable(
