@@ -204,6 +204,8 @@ def _plan(context: Context, work: Work, request: commit_plan.Request, call: Comm
         where = " in those paths" if pathspecs else ""
         where += " from the chosen turns" if isinstance(work, TurnWork) else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"
+        if work.uncertain(names, pathspecs):
+            detail = f"nothing to commit: no uncommitted change{where} is known to be by {_listed(names)}"
         raise _refused(detail, "To see who has changes: synapse-git diff --stat")
     if plan.ties:
         raise commit_refusal.refusal(context, work, asked, plan, call)

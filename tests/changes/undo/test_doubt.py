@@ -139,6 +139,13 @@ def test_you_may_discard_it_or_make_it_yours(box, clone):
     assert box.synapse("undo", "--last", "--json").json()["left"] == []
 
 
+def test_your_commit_does_not_deny_that_it_may_be_yours(box, clone):
+    play(clone)
+    refused = box.synapse("commit", "-m", "guide", "--", "docs")
+    assert refused.code == 1 and "is known to be by you" in refused.text
+    assert "Left out: changes in docs/guide.md" in refused.text
+
+
 def test_commit_takes_it_only_by_name(clone):
     play(clone)
     assert "Left out: changes in docs/guide.md" in clone.agent.run("synapse-git commit -m fix").result.text
