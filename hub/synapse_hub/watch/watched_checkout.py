@@ -240,7 +240,11 @@ class WatchedCheckout:
     def _scan(self, named: Collection[str]) -> None:
         began = time.monotonic()
         self._needs_scan = True
-        self._record(None, named)
+        try:
+            self._record(None, named, self._events.is_quiet if self._events else None)
+        except StillWriting:
+            began = time.monotonic()
+            self._record(None, named)
         self._needs_scan = False
         self._scan_took_s = time.monotonic() - began
         pause_s = DEGRADED_SCAN_EVERY_S if self.problem else SCAN_EVERY_S

@@ -175,8 +175,9 @@ class Recorder:
         readings = reader.read(states, ignored, lambda one: self._skip_half_written(one, cause_of))
         readings = self._without_emptied(readings, cause_of)
         # A file may have been renamed since `paths` was listed. Its lines keep their owners only if one pass reads
-        # both names.
-        if is_quiet and not is_scan and any(map(moved_files.is_newly_deleted, readings)) and not is_quiet():
+        # both names. A scan is slow, so it is repeated only for a file with uncommitted changes.
+        at_stake = (reading for reading in readings if reading.old or not is_scan)
+        if is_quiet and any(map(moved_files.is_newly_deleted, at_stake)) and not is_quiet():
             self._half_written.update(paths)
             raise StillWriting
         if head == self.head:

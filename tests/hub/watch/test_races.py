@@ -19,6 +19,9 @@ from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 from tests.history.in_process import store_of
 
+# The next pass then scans the whole checkout.
+NEW_IGNORE_RULE = "echo build >>.git/info/exclude"
+
 
 class Hubless:
     """A running history without its background thread, so that passes happen only where the test says."""
@@ -124,11 +127,16 @@ def test_a_write_between_the_stat_and_the_read_of_a_file_is_its_writers(here, mo
     assert here.added("src/a.py") == {"from_ana": ["ana"]}
 
 
-@pytest.mark.parametrize("moves", [["src/a.py moved"], ["src/a.py between", "between moved"]])
-def test_a_rename_between_the_events_and_the_read_of_a_file_keeps_its_owners(here, monkeypatch, moves):
+@pytest.mark.parametrize(
+    ("moves", "scans"),
+    [(["src/a.py moved"], False), (["src/a.py between", "between moved"], False), (["src/a.py moved"], True)],
+)
+def test_a_rename_between_the_events_and_the_read_of_a_file_keeps_its_owners(here, monkeypatch, moves, scans):
     here.sh("echo by_hand >>src/a.py")
     here.sync()
     call = here.begin("ana")
+    if scans:
+        here.sh(NEW_IGNORE_RULE)
     read, pending = reading.Reader.read, list(moves)
 
     def overtaken(*arguments):
@@ -143,8 +151,11 @@ def test_a_rename_between_the_events_and_the_read_of_a_file_keeps_its_owners(her
     assert here.added("moved")["by_hand"] == [""]
 
 
-def test_a_deletion_is_recorded_although_another_file_is_written_without_pause(here, monkeypatch):
+@pytest.mark.parametrize("scans", [False, True])
+def test_a_deletion_is_recorded_although_another_file_is_written_without_pause(here, monkeypatch, scans):
     here.append("ana", "src/a.py", "from_ana")
+    if scans:
+        here.sh(NEW_IGNORE_RULE)
     read = reading.Reader.read
 
     def overtaken(*arguments):
