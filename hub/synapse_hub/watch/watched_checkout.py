@@ -224,9 +224,13 @@ class WatchedCheckout:
         """Record ``touched``. If a rename may have overtaken the pass, repeat it with the events since."""
         rereads = 0
         while self._events and rereads < _MAX_REREADS:
-            with suppress(StillWriting):
+            try:
                 self._record(touched, named, self._events.is_quiet)
                 return
+            except StillWriting as overtaken:
+                if overtaken.was_scan:  # of many files, and too slow to repeat more than once
+                    self._record(None, named)
+                    return
             later = self._events.take()
             if later is None:
                 self._scan(named)

@@ -67,6 +67,10 @@ class _Overtaken(Exception):
 class StillWriting(Exception):
     """A file is missing, and there were writes during the pass. Nothing is stored; the next pass reads it again."""
 
+    def __init__(self, *, was_scan: bool) -> None:
+        super().__init__()
+        self.was_scan = was_scan
+
 
 class Recorder:
     """For one thread at a time."""
@@ -179,7 +183,7 @@ class Recorder:
         at_stake = (reading for reading in readings if reading.old or not is_scan)
         if is_quiet and any(map(moved_files.is_newly_deleted, at_stake)) and not is_quiet():
             self._half_written.update(paths)
-            raise StillWriting
+            raise StillWriting(was_scan=is_scan)
         if head == self.head:
             readings = settled_stamps.store_unchanged(self.store, self.id, head, readings)
         if not (readings or is_scan or head != self.head):

@@ -168,6 +168,21 @@ def test_a_deletion_is_recorded_although_another_file_is_written_without_pause(h
     assert here.losses() == [("you", ["ana"])]
 
 
+def test_a_pass_over_many_files_is_repeated_only_once(here, monkeypatch):
+    here.append("ana", "src/a.py", "from_ana")
+    read, passes = reading.Reader.read, []
+
+    def overtaken(*arguments):
+        passes.append(arguments)
+        here.sh("echo more >>src/b.py")
+        return read(*arguments)
+
+    monkeypatch.setattr(reading.Reader, "read", overtaken)
+    here.sh("rm src/a.py; touch $(seq 520)")
+    here.checkout.sync()
+    assert (len(passes), here.losses()) == (2, [("you", ["ana"])])
+
+
 def test_a_stash_that_one_call_makes_and_drops_is_a_loss(here):
     here.append("ana", "src/a.py", "from_ana")
     call = here.begin("ben")
