@@ -17,7 +17,7 @@ from hypothesis import HealthCheck, settings
 from tests.faults.scale import LONG
 from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support import browser, kinds, on_a_member, postgres, worker_sessions
+from tests.support import browser, kinds, on_a_member, postgres
 from tests.support.box import Box
 from tests.support.preloaded_hub import forked_hubs, reap
 
@@ -45,11 +45,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    config.pluginmanager.register(worker_sessions)
-    _choose_basetemp(config)
-
-
-def _choose_basetemp(config: pytest.Config) -> None:
     """The tests' files lie in memory where there is room and hooks can run. ``--basetemp DIR`` keeps them on a disk."""
     if config.option.basetemp or LONG or sys.platform != "linux" or not os.access(_MEMORY, os.W_OK):
         return
