@@ -76,8 +76,9 @@ class Clock:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
+                start_new_session=True,  # as a detached hub has: Linux divides the processors among sessions
             )
-        until(self._answers, 20)
+        until(self._answers, 60)
 
     def _answers(self) -> bool:
         if self._hub.poll() is not None:
