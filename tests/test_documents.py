@@ -539,3 +539,10 @@ def test_the_list_of_slow_tests_names_tests_that_exist() -> None:
         # The test of a state machine is its class. Hypothesis adds the method.
         path, *_, name = line.removesuffix("::runTest").split("::")
         assert re.search(rf"\b{name}\b", (ROOT / path).read_text()), line
+
+
+def test_the_list_of_serial_tests_names_tests_that_exist() -> None:
+    for line in kinds.listed_as_serial():
+        path, _, name = kinds.function_of(line).partition("::")
+        text = (ROOT / path).read_text()
+        assert not name or f"def {name}(" in text, line

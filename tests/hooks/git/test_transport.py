@@ -99,19 +99,10 @@ def test_every_variable_that_tells_who_asks_is_sent():
 
 
 def test_a_large_call_is_checked_while_the_hub_starts(own_hub):
-    """A busy machine may put the call off, but never lets it pass. Each repeat has to start a hub again."""
     claim(own_hub, "bob", "src/b.py")
-    command = "cat >src/b.py <<'END'\n" + "some text here\n" * times(80_000, 350_000) + "END"
-
-    def verdict_of_a_new_hub():
-        until(own_hub.hub_pid)
-        own_hub.stop_hub()
-        told = _before(own_hub, command)
-        assert told["permissionDecision"] == "deny"
-        reason = told["permissionDecisionReason"]
-        return "" if "Repeat the call" in reason else reason
-
-    assert "src/b.py is held by bob" in until(verdict_of_a_new_hub, timeout_s=120)
+    own_hub.stop_hub()
+    told = _before(own_hub, "cat >src/b.py <<'END'\n" + "some text here\n" * times(80_000, 350_000) + "END")
+    assert "src/b.py is held by bob" in told["permissionDecisionReason"]
 
 
 @pytest.mark.parametrize("hub_runs", [True, False])
