@@ -84,14 +84,14 @@ def test_neighbouring_functions_that_end_alike_are_divided(box):
 def test_text_that_another_has_taken_out_of_the_file_is_not_committed(box):
     repo = Recorded(box, {"deleted": numbered(), "rewritten": numbered()})
     for path in ("deleted", "rewritten"):
-        repo.edit("you", path, "line 2\n", "line 2\nfine\ntoken = 1234\n")
-    repo.edit("ana", "deleted", "token = 1234\n", "")
-    repo.edit("ana", "rewritten", "1234", "lookup()")
+        repo.edit("you", path, "line 2\n", "line 2\nfine\ntoken = hunter2\n")
+    repo.edit("ana", "deleted", "token = hunter2\n", "")
+    repo.edit("ana", "rewritten", "hunter2", "lookup()")
     assert refusal(repo).endswith("then try again: synapse-git commit --of ana --of you -m x -- rewritten\n")
     assert "Commit those first" not in refusal(repo, "--of", "ana")
     repo.synapse("commit", "-m", "x", "--", "deleted")
     repo.synapse("commit", "-m", "x", "--of", "ana", "--of", "you")
-    assert repo.status() == [] and "1234" not in repo.git("log", "-p")
+    assert repo.status() == [] and "hunter2" not in repo.git("log", "-p")
 
 
 def test_line_owners_that_do_not_fit_head_are_not_used(box):
