@@ -55,7 +55,14 @@ def repo(box: Box) -> Iterator[Path]:
     for held in hub_client.claims(box.env):
         task = {"task_id": held["task_id"], "namespace": held["namespace"], "agent": held["owner"]}
         hub_client.command(box.env, "/v2/release", task)
+    _remove_ignored_files(box, root)
     root.rename(f"{root}-done")  # or it would be watched to the end of the module
+
+
+def _remove_ignored_files(box: Box, root: Path) -> None:
+    """They keep no name in use. If the hub missed them only later, a later test's agent would hear of the loss."""
+    if box.git("clean", "-fdX", cwd=root).out:
+        box.synapse("diff", cwd=root)  # has the hub record it
 
 
 def sh(box, repo, line):

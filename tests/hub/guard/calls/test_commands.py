@@ -840,7 +840,6 @@ def test_an_ignored_file_that_a_person_writes_during_a_session_stays(box: Box, r
     assert agent.write(".env").ok and agent.dry_run("git clean -fdX").reason == FREE
     os.utime(box.write("src/.env", cwd=repo), (0, time.time() + 60))
     assert "the user's src/.env, which" in agent.dry_run("git clean -fdX").reason
-    agent.run("rm .env")  # or the next test's agent of that name may hear that it is gone
 
 
 def test_an_agent_that_switches_back_is_not_told_of_the_branch_it_left(box: Box, repo: Path) -> None:
