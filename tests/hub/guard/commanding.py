@@ -60,7 +60,7 @@ def repo(box: Box) -> Iterator[Path]:
 
 
 def _remove_ignored_files(box: Box, root: Path) -> None:
-    """They keep no name in use. If the hub missed them only later, a later test's agent would hear of the loss."""
+    """Have their removal recorded now, or a later test's agent with the same name would hear of it as a loss."""
     if box.git("clean", "-fdX", cwd=root).out:
         box.synapse("diff", cwd=root)  # has the hub record it
 
