@@ -39,6 +39,9 @@ class Clock:
             "FAKETIME_TIMESTAMP_FILE": str(self._file),
             "FAKETIME_NO_CACHE": "1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "0" if every else "1",
+            # This converts the deadlines of timed waits. With a real monotonic clock it makes them expire at once:
+            # threads then spin for the GIL, and a request takes seconds.
+            "FAKETIME_FORCE_MONOTONIC_FIX": "1" if every else "0",
         }
 
     def set(self, ahead_s: float) -> None:
