@@ -6,7 +6,6 @@ import random
 import socket
 import threading
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from typing import Self
 
@@ -18,7 +17,7 @@ class Proxy:
     answered; one that only listens is no such connection;
     ``closed``: whether nobody is let in; ``delay_s``: how long at most each piece of a request is held up, so that
     those of several connections overtake each other; ``silent``: whether nothing gets through, as if a cable were cut;
-    ``met``: called before anything passes on a new connection.
+    ``ignore``: how many more new connections stay open while nothing passes on them.
     """
 
     def __init__(self, port: int, at: int = 0) -> None:
@@ -30,7 +29,7 @@ class Proxy:
         self.closed = False
         self.delay_s = 0.0
         self.silent = False
-        self.met: Callable[[], object] = lambda: None
+        self.ignore = 0
         self._lines: list[socket.socket] = []
 
     @property
@@ -70,7 +69,10 @@ class Proxy:
             if self.closed:
                 near.close()
                 continue
-            self.met()
+            if self.ignore:
+                self.ignore -= 1
+                self._lines.append(near)
+                continue
             try:
                 far = socket.create_connection(("127.0.0.1", self._target))
             except OSError:  # the hub behind is down, which who asks is to hear as well

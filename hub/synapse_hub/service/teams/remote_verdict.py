@@ -7,10 +7,12 @@ from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
+from synapse_git.base.repo_paths import upwards
 from synapse_hub.core import path_index
 from synapse_hub.core.refusals import Decided, Refusal
 from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.services import Services
+from synapse_hub.service.teams.claim_records import paths_of
 from synapse_hub.team.peer_client import Reply
 from synapse_hub.writer import Answered
 
@@ -95,11 +97,7 @@ class RemoteVerdict:
         question, now = self._question, self._services.moment()
         where = question.namespace, question.worktree
         local = self._services.hub.state.tree(("", question.worktree))
-        holders = {}
-        for holder, held in verdict.outranked.items():
-            for path in held:
-                if any(claim.owner == holder for claim in self._cache.covering(*where, path, now.lease)):
-                    holders[path] = holder
+        holders = self._outranked_holders(verdict, now.lease)
         requests = defaultdict[tuple[str, bool], list[str]](list)
         for path in paths:
             agent = holders.get(path, question.agent)
@@ -108,6 +106,26 @@ class RemoteVerdict:
                 is_held_here = needs_claim and (holds or bool(path_index.find(local, path)[0]))
                 requests[agent, is_held_here or path in holders].append(path)
         return requests
+
+    def _outranked_holders(self, verdict: Verdict, now: float) -> dict[str, str]:
+        """By path, the outranked agent that holds it at the owner."""
+        holders = {}
+        for holder, held in verdict.outranked.items():
+            recorded = self._held_before_restart(holder)
+            for path in held:
+                cached = self._cache.covering(self._question.namespace, self._question.worktree, path, now)
+                if any(claim.owner == holder for claim in cached) or recorded.intersection(upwards(path)):
+                    holders[path] = holder
+        return holders
+
+    def _held_before_restart(self, holder: str) -> set[str]:
+        """The paths that ``holder`` has claimed at the owner, and that the cache lacks until the feed arrives."""
+        question, paths = self._question, set[str]()
+        for claim in self._services.claims.unconfirmed(self._owner):
+            counts_here = claim.namespace == question.namespace and claim.worktree in ("", question.worktree)
+            if claim.owner == holder and counts_here:
+                paths |= paths_of(claim)
+        return paths
 
     def _extend_leases(self) -> None:
         agent, now = self._question.agent, self._services.hub.now()
