@@ -9,23 +9,40 @@ from tests.simulated_agent.routes import OwnProcess
 from tests.support.waiting import until
 
 
-@pytest.mark.parametrize("edits", ["warn", "lock"])
-def test_the_person_outranks_only_their_own_agents_before_the_feed_arrives(box, tmp_path, edits):
+@pytest.fixture
+def team(box, tmp_path):
+    """The owner, a member whose agent holds ``src`` in another letter case, and the way between them."""
     upstream = origin(box)
     with Host(tmp_path, "a") as owner, Host(tmp_path, "b") as member:
         owner.clone(upstream)
         member.clone(upstream)
-        url, token = found(owner, "--edits", edits)
+        url, token = found(owner)
         with Proxy(int(url.rpartition(":")[2])) as way:
             assert join(member, f"https://127.0.0.1:{way.port}", token).code == 0
             member.done("synapse-git", "agents", "install", "claude", "--user")
-            SimulatedAgent.started(member, route=OwnProcess).run("synapse-git claim src")
-            owner.done("synapse-git", "claim", "docs", agent="ana")
+            SimulatedAgent.started(member, route=OwnProcess).run("synapse-git claim Src -t login")
             member.stop_hub()
-            way.ignore = 1  # a hub's first connection is for the feed
-            member.done("synapse-git", "hub", "start")
-            until(lambda: not way.ignore)
+            yield owner, member, way
 
-            committed = member.commit("src/a.py", "")
-            assert committed.code == 0 and "not checked" not in committed.text, committed.text
-            assert "SCOPE_CONFLICT" in member.commit("docs/guide.md", "").text
+
+def start_without_feed(member, way):
+    way.ignore = 1  # a hub's first connection is for the feed
+    member.done("synapse-git", "hub", "start")
+    until(lambda: not way.ignore)
+
+
+def test_the_person_outranks_only_their_own_agents(team):
+    owner, member, way = team
+    owner.done("synapse-git", "claim", "docs", agent="ana")
+    start_without_feed(member, way)
+    committed = member.commit("src/a.py", "")
+    assert committed.code == 0 and "not checked" not in committed.text, committed.text
+    assert "SCOPE_CONFLICT" in member.commit("docs/guide.md", "").text
+
+
+def test_a_claim_that_was_taken_away_meanwhile_does_not_count_where_one_is_required(team):
+    owner, member, way = team
+    member.done("git", "config", "synapse.guard.unclaimed", "refuse")
+    owner.done("synapse-git", "release", "-t", "login", "--force", "--reason", "urgent")
+    start_without_feed(member, way)
+    assert "commit refused" in member.commit("src/b.py", "").text

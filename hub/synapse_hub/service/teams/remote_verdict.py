@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from synapse_git.base.repo_paths import upwards
 from synapse_hub.core import path_index
+from synapse_hub.core.claim import comparable
 from synapse_hub.core.refusals import Decided, Refusal
 from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams.claim_records import paths_of
 from synapse_hub.team.peer_client import Reply
 from synapse_hub.writer import Answered
 
@@ -111,21 +111,27 @@ class RemoteVerdict:
         """By path, the outranked agent that holds it at the owner."""
         holders = {}
         for holder, held in verdict.outranked.items():
-            recorded = self._held_before_restart(holder)
+            recorded = self._held_before_restart(holder, held)
             for path in held:
                 cached = self._cache.covering(self._question.namespace, self._question.worktree, path, now)
-                if any(claim.owner == holder for claim in cached) or recorded.intersection(upwards(path)):
+                if path in recorded or any(claim.owner == holder for claim in cached):
                     holders[path] = holder
         return holders
 
-    def _held_before_restart(self, holder: str) -> set[str]:
-        """The paths that ``holder`` has claimed at the owner, and that the cache lacks until the feed arrives."""
-        question, paths = self._question, set[str]()
+    def _held_before_restart(self, holder: str, paths: list[str]) -> set[str]:
+        """Those of ``paths`` that ``holder`` had claimed at the owner. The cache lacks them until the feed arrives."""
+        question, found = self._question, set[str]()
+        if question.unclaimed != "allow":
+            return found  # such a claim may have ended, so it cannot satisfy a policy that demands one
         for claim in self._services.claims.unconfirmed(self._owner):
             counts_here = claim.namespace == question.namespace and claim.worktree in ("", question.worktree)
-            if claim.owner == holder and counts_here:
-                paths |= paths_of(claim)
-        return paths
+            if claim.owner != holder or not counts_here:
+                continue
+            scope = set(claim.scope())
+            for path, compared in zip(paths, comparable(claim.worktree, paths), strict=True):
+                if scope.intersection(upwards(compared)):
+                    found.add(path)
+        return found
 
     def _extend_leases(self) -> None:
         agent, now = self._question.agent, self._services.hub.now()
