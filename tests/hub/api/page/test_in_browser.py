@@ -207,6 +207,7 @@ def test_seen_a_read_only_link_and_a_hub_that_has_gone(box, agent, chromium):
         assert "undo claude-1 --turn 1" in page.text() and "read-only" in page.text()
         assert not page.texts("[data-action]")
     with chromium.opened(link(box)) as page:
+        page.wait_for("v10 = 1")
         page.click("Seen", "#needs")
         page.wait_until("window.needs.hidden")
         assert box.synapse("seen").out == "Nothing new.\n"
