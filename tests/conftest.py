@@ -17,7 +17,7 @@ from hypothesis import HealthCheck, settings
 from tests.faults.scale import LONG
 from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support import browser, kinds, on_a_member, postgres
+from tests.support import browser, kinds, on_a_member, postgres, stretched_deadlines
 from tests.support.box import Box
 from tests.support.preloaded_hub import forked_hubs, reap
 
@@ -74,8 +74,20 @@ def pytest_collection_finish() -> None:
 @pytest.fixture(scope="session", autouse=True)
 def _quick_hubs() -> Iterator[set[int]]:
     """Starting a hub is what most tests would spend their time on."""
-    with forked_hubs() as hubs:
+    with forked_hubs(stretched_deadlines.FACTOR) as hubs:
         yield hubs
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _deadlines_of_module(request: pytest.FixtureRequest) -> Iterator[None]:
+    with stretched_deadlines.applied_to(request.node):
+        yield
+
+
+@pytest.fixture(autouse=True)
+def _deadlines_of_test(request: pytest.FixtureRequest) -> Iterator[None]:
+    with stretched_deadlines.applied_to(request.node):
+        yield
 
 
 @pytest.fixture(autouse=True)

@@ -1,7 +1,9 @@
 """The numbers that are part of the contract, each in one place.
 
-Imports nothing, so that hooks can use it. ``docs/reference/constants.md`` lists them and a test compares.
+It loads quickly, so that hooks can use it. ``docs/reference/constants.md`` lists them and a test compares.
 """
+
+from synapse_git.base import deadlines
 
 # Leases, in seconds. Spec: INV-LL-3
 MINIMUM_TTL_SECONDS = 30.0
@@ -165,16 +167,16 @@ MAX_CACHED_CLAIMS = 200_000
 MAX_COMMAND_CHARACTERS = 32_000_000
 MAX_COMMAND_STEPS = 20_000
 MAX_SHELL_DEPTH = 16
-AGENT_CHECK_DEADLINE_SECONDS = 6.0
+AGENT_CHECK_DEADLINE_SECONDS = 6.0 * deadlines.FACTOR
 # A refused call waits this long for `synapse-git allow`, and a yes for the repeated call.
 ALLOW_SECONDS = 600.0
 
 # How long a client waits, in seconds.
-HOOK_DEADLINE_SECONDS = 2.0
-HOOK_START_DEADLINE_SECONDS = 5.0
-CLIENT_DEADLINE_SECONDS = 10.0
+HOOK_DEADLINE_SECONDS = 2.0 * deadlines.FACTOR
+HOOK_START_DEADLINE_SECONDS = 5.0 * deadlines.FACTOR
+CLIENT_DEADLINE_SECONDS = 10.0 * deadlines.FACTOR
 # An agent's hook answers within this time whatever happens. After 10 s the agent would run the tool unchecked.
-AGENT_HOOK_DEADLINE_SECONDS = 8.0
+AGENT_HOOK_DEADLINE_SECONDS = 8.0 * deadlines.FACTOR
 # One Git call outside a hook. Inside one, the hook's own deadline counts.
 GIT_TIMEOUT_SECONDS = 120.0
 # A longer socket path does not fit into sockaddr_un everywhere (macOS: 104 with its NUL).

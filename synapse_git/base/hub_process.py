@@ -16,7 +16,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from synapse_git import __version__
-from synapse_git.base import files, processes, trusted_programs
+from synapse_git.base import deadlines, files, processes, trusted_programs
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_SOCKET_PATH_BYTES
 from synapse_git.base.errors import HubUnreachable
 
@@ -37,7 +37,7 @@ def home(env: Mapping[str, str]) -> str:
 
 
 def state_dir(env: Mapping[str, str]) -> str:
-    """Journal, keys, log, address file: 0700, kept over reboots.
+    """The directory for the hub's journal, keys, log and address file: mode 0700, kept over reboots.
 
     ``env`` leads to another hub than this process's own where XDG_STATE_HOME says so.
     """
@@ -45,7 +45,7 @@ def state_dir(env: Mapping[str, str]) -> str:
 
 
 def data_dir(env: Mapping[str, str]) -> str:
-    """What the installation writes for this user, such as the hooks of repositories that set ``core.hooksPath``."""
+    """The directory for installed files, such as the hooks of repositories that set ``core.hooksPath``."""
     return _named(env, "XDG_DATA_HOME") or _on_linux("XDG_DATA_HOME", ".local/share") or _usual().user_data_dir
 
 
@@ -67,6 +67,7 @@ def _usual() -> PlatformDirs:
 
 
 def address_file(state: str) -> str:
+    """The file in which the hub records its socket's path."""
     return state + "/address"
 
 
@@ -76,12 +77,12 @@ def pipes_dir(state: str) -> str:
 
 
 def token_file(state: str) -> str:
-    """What proves a client to the hub's loopback listener: 0600, one line."""
+    """The file with the bearer token for the hub's loopback listener: 0600, one line."""
     return state + "/token"
 
 
 def namespaces_file(state: str) -> str:
-    """What the hub tells hooks of the namespaces that it shares with others; missing where it shares none."""
+    """The file in which the hub lists its shared namespaces for hooks. It is missing if there are none."""
     return state + "/namespaces"
 
 
@@ -134,7 +135,7 @@ def _short(text: str) -> str:
 
 
 def owned_private(directory: str) -> bool:
-    """A real directory, ours, closed to others."""
+    """Is this a real directory that only this user can access?"""
     try:
         found = os.lstat(directory)
     except OSError:
@@ -192,15 +193,16 @@ def peer(sock: Any) -> tuple[int, int]:
 # ---- its process ----
 
 # What a hub keeps of its starter's environment. Git's variables, proxies and Python's own stay out of it.
-_KEPT = ("HOME", "LANG", "LC_ALL", "LC_CTYPE", "PATH", "SHELL", "TMPDIR", "TZ", "USER")
+_KEPT = (deadlines.VARIABLE, "HOME", "LANG", "LC_ALL", "LC_CTYPE", "PATH", "SHELL", "TMPDIR", "TZ", "USER")
 
 
 def log_file(state: str) -> str:
+    """The path of the hub's log."""
     return state + "/hub.log"
 
 
 def log_bug(bug: Exception, name: str, env: Mapping[str, str]) -> str:
-    """Write down what happened, in the file ``name`` beside the hub's log; where."""
+    """Append a traceback to the file ``name`` beside the hub's log, and return its path."""
     import traceback
 
     try:
@@ -213,7 +215,7 @@ def log_bug(bug: Exception, name: str, env: Mapping[str, str]) -> str:
 
 
 def open_lock(state: str) -> int:
-    """The file that whoever starts a hub locks. Raises: HubUnreachable."""
+    """Open the lock file for starting a hub. Raises: HubUnreachable."""
     try:
         os.makedirs(state, mode=0o700, exist_ok=True)
         return os.open(state + "/start.lock", os.O_RDWR | os.O_CREAT, 0o600)
@@ -226,7 +228,7 @@ def open_lock(state: str) -> int:
 
 
 def spawn(state: str, env: Mapping[str, str]) -> int:
-    """The pid of a new hub process. It detaches itself and writes to the log from its first line on."""
+    """Start a hub, and return its PID. It detaches itself and writes to the log from its first line on."""
     kept = {key: value for key, value in env.items() if key in _KEPT or key.startswith("XDG_")}
     kept["PATH"] = trusted_programs.search_path(env)
     with open(log_file(state), "ab", opener=files.private) as log:
@@ -255,6 +257,7 @@ def is_older(version: str, *, than: str = __version__) -> bool:
 
 
 def is_newer(version: str) -> bool:
+    """Is ``version`` newer than this program's?"""
     return _numbers(version) > _numbers(__version__)
 
 

@@ -303,6 +303,7 @@ def test_every_failure_is_a_problem_document(box: Box) -> None:
     assert [ended.code for ended in found] == [2, 2, 2, 4, 1]
 
 
+@pytest.mark.real_deadlines
 def test_a_question_to_a_hub_that_hangs_has_done_nothing(box: Box) -> None:
     """It is given up sooner than what acts, and nobody is told that something may have been done."""
     box.cwd = box.init()

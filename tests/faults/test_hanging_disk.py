@@ -9,6 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 from synapse_git import __version__
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hook_protocol, hub_client
@@ -53,6 +55,7 @@ def _ask_through_pipe(hooks: Path, number: int, question: bytes) -> int:
 
 
 @long_only
+@pytest.mark.real_deadlines
 def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -> None:
     """However many ask about it: others commit, are refused, and lose their claims with the commit, as ever."""
     elsewhere = box.copy(repo, "elsewhere")
@@ -86,6 +89,7 @@ def test_a_disk_that_hangs_stops_the_hub_for_nobody_else(repo: Path, box: Box) -
 
 
 @long_only
+@pytest.mark.real_deadlines
 def test_an_agent_whose_check_hangs_is_told_so_before_it_gives_up(repo: Path, box: Box) -> None:
     box.done("synapse-git", "agents", "install", "claude", "--user")
     agent = SimulatedAgent.started(box, route=InstalledHooks)

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Self
 from unittest import mock
 
+from synapse_git.base import deadlines
 from synapse_git.cli import app
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout_ids
@@ -69,6 +70,9 @@ class Box:
     ``env``: what they get, ``within``: what stands before each, both free for a test to change.
     """
 
+    deadline_factor = 1
+    """Stretches the product's deadlines in new boxes. `stretched_deadlines` sets it for each test."""
+
     def __init__(self, root: Path, *, hub_of: Box | None = None) -> None:
         """``hub_of``: another box, whose hub serves this one as well, and goes on when this one is left."""
         self.home = root / "home"
@@ -78,6 +82,7 @@ class Box:
         self._runtime: Path = hub_of._runtime if hub_of else Path(tempfile.mkdtemp(prefix="box-", dir="/tmp"))
         self._guest = hub_of is not None
         self.env = _environment(self.home, self._runtime)
+        self.env[deadlines.VARIABLE] = str(self.deadline_factor)
         if hub_of:
             self.env["XDG_STATE_HOME"] = hub_of.env["XDG_STATE_HOME"]
         self.state = Path(self.env["XDG_STATE_HOME"]) / "synapse-git"

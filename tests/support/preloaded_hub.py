@@ -25,6 +25,8 @@ from threading import Lock
 from typing import Any
 from unittest import mock
 
+from synapse_git.base import deadlines
+
 _PROGRAM = ["-I", "-m", "synapse_hub"]
 _RUN = ["run", "--detach"]
 _ON_JOURNAL = ("verify", "export", "import", "share", "standby")
@@ -39,15 +41,19 @@ _MESSAGE_BYTES = 1 << 17
 
 
 @contextmanager
-def forked_hubs() -> Iterator[set[int]]:
-    """Until the block ends, `os.posix_spawn` forks hubs, and adds their PIDs to the set. On Linux only."""
+def forked_hubs(deadline_factor: int = 1) -> Iterator[set[int]]:
+    """Until the block ends, `os.posix_spawn` forks hubs, and adds their PIDs to the set. On Linux only.
+
+    Deadlines are fixed at import, so a hub with another ``deadline_factor`` starts in the usual way.
+    """
     hubs = set[int]()
     if sys.platform != "linux":
         yield hubs
         return
     spawn, run, lock, adopt = os.posix_spawn, subprocess.run, Lock(), ctypes.CDLL(None).prctl
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    with ours, theirs, subprocess.Popen([sys.executable, "-I", __file__], stdin=theirs.fileno()) as parent:
+    stretched = os.environ | {deadlines.VARIABLE: str(deadline_factor)}
+    with ours, theirs, subprocess.Popen([sys.executable, "-I", __file__], stdin=theirs, env=stretched) as parent:
         theirs.close()
         ours.recv(_MESSAGE_BYTES)  # its imports must not count against the deadline of the first hub's start
 
@@ -62,7 +68,8 @@ def forked_hubs() -> Iterator[set[int]]:
                     adopt(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
 
         def posix_spawn(path: str, argv: list[str], env: Mapping[str, str], **given: Any) -> int:
-            if argv[1:] != [*_PROGRAM, *_RUN] or parent.poll() is not None:
+            has_other_factor = env.get(deadlines.VARIABLE) not in (None, str(deadline_factor))
+            if argv[1:] != [*_PROGRAM, *_RUN] or has_other_factor or parent.poll() is not None:
                 return spawn(path, argv, env, **given)
             log = next(source for _, source, target in given["file_actions"][1:] if target == 1)
             hubs.add(hub := fork(_RUN, env, "/", log, log))

@@ -131,6 +131,7 @@ def test_a_hub_inside_a_sandbox_is_named(alone: Box) -> None:
     assert "the hub and this shell see different mounts and users" in told
 
 
+@pytest.mark.real_deadlines
 def test_a_hub_that_hangs_is_to_be_stopped(repo: Path, box: Box) -> None:
     """It holds the socket, so that no other can start: the command that ends it is named."""
     pid = box.hub_pid()

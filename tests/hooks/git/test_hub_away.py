@@ -86,6 +86,8 @@ def _request(box: Box) -> bytes:
     return hook_protocol.request("prepare-commit-msg", "1", str(box.cwd), [], {}, b"", __version__)
 
 
+@pytest.mark.real_deadlines
+@pytest.mark.serial
 def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
     """The commit is refused in time, with what to do. Where it may go in, its later hooks wait no more."""
     with _stopped(held.hub_pid()):

@@ -98,6 +98,8 @@ def test_every_variable_that_tells_who_asks_is_sent():
     assert variables <= set(hook_protocol.VARIABLES)
 
 
+@pytest.mark.real_deadlines
+@pytest.mark.serial
 def test_a_large_call_is_checked_while_the_hub_starts(own_hub):
     claim(own_hub, "bob", "src/b.py")
     own_hub.stop_hub()
@@ -106,6 +108,8 @@ def test_a_large_call_is_checked_while_the_hub_starts(own_hub):
 
 
 @pytest.mark.parametrize("hub_runs", [True, False])
+@pytest.mark.real_deadlines
+@pytest.mark.serial
 def test_a_call_over_the_limit_is_denied_with_the_limit(own_hub, hub_runs):
     if not hub_runs:
         own_hub.stop_hub()
@@ -114,6 +118,8 @@ def test_a_call_over_the_limit_is_denied_with_the_limit(own_hub, hub_runs):
     assert bool(own_hub.hub_pid()) == hub_runs
 
 
+@pytest.mark.real_deadlines
+@pytest.mark.serial
 def test_without_a_working_hub_only_harmless_calls_pass(own_hub):
     """It hangs; then it cannot start; then another one stands in its place."""
     pid = own_hub.hub_pid()

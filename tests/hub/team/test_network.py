@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from tests.faults.scale import long_only
 from tests.hub.team.hosts import PROMPTLY_S, Host
 from tests.hub.team.network import Wired
@@ -17,6 +19,7 @@ def established(host: Host) -> list[str]:
 
 
 @long_only
+@pytest.mark.real_deadlines
 def test_inv_mh_2_a_link_that_is_down_grants_nothing_and_lets_through_what_a_cached_lease_covers(wired: Wired) -> None:
     """Until it is up again the owner grants to its own agents only; then both go on, and the later claim is refused."""
     net, (a, b) = wired
@@ -35,6 +38,7 @@ def test_inv_mh_2_a_link_that_is_down_grants_nothing_and_lets_through_what_a_cac
 
 
 @long_only
+@pytest.mark.real_deadlines
 def test_connections_that_died_in_silence_cost_one_attempt(wired: Wired) -> None:
     """As after a firewall forgot them: one request is not answered, the next goes over a connection of its own."""
     net, (_, b) = wired

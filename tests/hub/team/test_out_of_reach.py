@@ -83,6 +83,7 @@ def test_an_unanswered_check_is_no_override_and_no_push_of_others_work(team):
 
 
 @pytest.mark.parametrize("action", ["commit", "claim"])
+@pytest.mark.real_deadlines
 def test_a_holder_hears_only_of_refusals_that_somebody_waited_for(team, action):
     a, b = team
 
@@ -98,6 +99,7 @@ def test_a_holder_hears_only_of_refusals_that_somebody_waited_for(team, action):
     assert "b/cy was refused" in told and "b/ben was refused" not in told
 
 
+@pytest.mark.real_deadlines
 def test_a_timeout_counts_as_lost_contact_until_the_owner_is_heard_again(box, tmp_path):
     with pair(box, tmp_path, "--edits", "warn") as (a, b):
         until(lambda: b.synapse("conflicts", "--all-hosts").code == 0, PROMPTLY_S)

@@ -102,6 +102,7 @@ def strict(hosts: tuple[Host, ...]) -> None:
 
 
 @pytest.mark.parametrize("wired", ["abc"], indirect=True)
+@pytest.mark.real_deadlines
 def test_inv_mh_1_one_path_has_one_holder_whatever_fails(wired: Wired) -> None:
     """All three want it again and again while links, packets and hubs fail: no two may commit it, all is done once."""
     net, hosts = wired
@@ -125,6 +126,7 @@ def test_inv_mh_1_one_path_has_one_holder_whatever_fails(wired: Wired) -> None:
     assert done and max(done.values()) == 1, done
 
 
+@pytest.mark.real_deadlines
 def test_inv_mh_2_a_cached_lease_counts_for_its_time_and_no_longer(wired: Wired) -> None:
     """Cut off at once, its holder commits for a minute; who takes the path away gets it when that is over."""
     net, (a, b) = wired
@@ -148,6 +150,7 @@ def test_inv_mh_2_a_cached_lease_counts_for_its_time_and_no_longer(wired: Wired)
     assert b.commit("src/a.py", "b").code == 1
 
 
+@pytest.mark.real_deadlines
 def test_inv_dg_1_letters_wait_for_a_hub_that_fetches_them_whatever_fails(wired: Wired) -> None:
     """The owner knows no address of it: each letter arrives once as long as it waits, and they in their order."""
     net, (a, b) = wired

@@ -66,6 +66,7 @@ def test_when_git_fails_a_discard_is_denied_and_the_rest_is_marked(box, agent, b
     assert "1 call of an agent was not checked" in box.synapse("status").text
 
 
+@pytest.mark.real_deadlines
 def test_a_slow_git_is_given_up_before_the_agent_gives_up(agent, broken_git):
     assert decision(agent, "true")[0] == "allow"
     broken_git.write_text("exec sleep 20")
