@@ -190,14 +190,17 @@ def completion(context: Context, shell: str) -> None:
 # ---- the process ----
 
 
-def main(argv: Sequence[str], env: Mapping[str, str]) -> int:
-    """Carry out a command line, program name first; its exit status. Never raises."""
+def main(argv: Sequence[str], env: Mapping[str, str], prompted_in: str = "") -> int:
+    """Run a command line, program name first, and return its exit status. Never raises.
+
+    ``prompted_in``: see `Context`.
+    """
     if sys.stdout is None:  # closed by the caller: what is written fails, and no file that is opened later gets it
         sys.stdout = open(os.open(os.devnull, os.O_RDONLY), "w", encoding="utf-8")  # noqa: SIM115 - for good
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")  # what the locale cannot show
-    context = Context(env)
+    context = Context(env, prompted_in)
     try:
         try:
             with git.unconfined():

@@ -21,10 +21,12 @@ class Context:
     """One command line. ``env`` is the environment it was started with; the rest are the options every command takes.
 
     ``json``: answer with a document; ``agent_option``: ``--agent``; ``directory_option``: ``-C``; '' where not given.
+    ``prompted_in``: the session at whose prompt the person has typed the command as a bare word, else ''.
     """
 
-    def __init__(self, env: Mapping[str, str]) -> None:
+    def __init__(self, env: Mapping[str, str], prompted_in: str = "") -> None:
         self.env = env
+        self.prompted_in = prompted_in
         self.json = False
         self.agent_option = ""
         self.directory_option = ""
@@ -60,6 +62,8 @@ class Context:
     @cached_property
     def agent(self) -> str:
         """The name that the command acts under. Raises: UsageError, CheckoutError, as `agent_names.who` does."""
+        if self.prompted_in:
+            return agent_names.person(self.env)
         here, env = self.checkout_if_any, self.env
         with suppress(SynapseError):
             env = self._led

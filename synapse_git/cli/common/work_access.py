@@ -61,7 +61,9 @@ def complete_writers(ctx: click.Context, param: click.Parameter, incomplete: str
 
 
 def pathspecs(context: Context, work: Work, given: Sequence[str], among: Sequence[str] | None = None) -> list[str]:
-    """Relative to the root. With exclusions, the files that remain of ``among``, or else of the changed ones.
+    """Make typed paths relative to the root.
+
+    With exclusions, the files that remain of ``among``, or else of the changed ones.
 
     If ``work`` is another worktree, a path in this one stands for the same path there.
     Raises: UsageError, CheckoutError.
@@ -104,7 +106,7 @@ def _magic(context: Context, typed: str) -> tuple[set[str], str]:
 
 
 def check_paths(work: Work, specs: Sequence[str]) -> None:
-    """Raises: UsageError, for one of the `pathspecs` that may be mistyped."""
+    """Reject one of the `pathspecs` that may be mistyped. Raises: UsageError."""
     for one in specs:
         is_there = os.path.lexists(work.tree.full(one)) or work.tree.objects.entry(refs.head(work.tree.git_dir), one)
         if not is_there and not work.files([one]):
@@ -129,9 +131,17 @@ def all_called(context: Context, names: Sequence[str]) -> str:
 
 def acting_agent(context: Context) -> str:
     """The coding agent that runs this command, '' for the person. ``--agent`` does not change it."""
-    if not agent_names.by_agent(context.env):
+    if context.prompted_in or not agent_names.by_agent(context.env):
         return ""
     return agent_names.who(None, context.hub, context.checkout.outer.git_dir)
+
+
+def meant_session(context: Context) -> str:
+    """The agent whose turns are meant if none is named: the one that runs the command, or in which it was typed.
+
+    '' in a terminal of the person's own.
+    """
+    return context.prompted_in or acting_agent(context) or agent_names.session_around(context.env)
 
 
 def may_act_for(context: Context, work: Work, writer: str) -> bool:
@@ -142,7 +152,7 @@ def may_act_for(context: Context, work: Work, writer: str) -> bool:
 
 
 def check_own(context: Context, work: Work, writer: str, typed: CommandLine, own: CommandLine) -> None:
-    """Raises: Refused, unless the caller `may_act_for` the writer. ``own``: ``typed`` for the agent's own changes."""
+    """Refuse unless the caller `may_act_for` the writer. ``own``: ``typed`` for the agent's own changes."""
     if may_act_for(context, work, writer):
         return
     verb = own.words[0]
@@ -185,7 +195,7 @@ def is_known(context: Context, work: Work, writer: str) -> bool:
 
 
 def check_known(context: Context, work: Work, writer: str) -> None:
-    """Raises: UsageError, for a name that may be mistyped."""
+    """Reject a name that may be mistyped. Raises: UsageError."""
     if not is_known(context, work, writer):
         names = names_of({owner for file in work.files() for owner in file.owners})
         hint = f"Writers with changes: {', '.join(map(texts.said, names))}" if names else "Nor does anyone else"
@@ -352,6 +362,7 @@ def in_worktree(context: Context, work: Work, root: str) -> Work:
 
 
 def is_elsewhere(context: Context, work: Work) -> bool:
+    """Is ``work`` in another worktree than the one where the command runs?"""
     return work.tree.root != os.path.realpath(context.checkout.root)
 
 
@@ -381,10 +392,12 @@ class WantedFiles:
 
 
 def patch_document(patch: bytes) -> dict[str, Any]:
+    """The JSON key ``patch``."""
     return {"patch": repo_paths.to_wire(repo_paths.from_bytes(patch))}
 
 
 def mention_unreadable(paths: Collection[str]) -> None:
+    """Name the files that were left out for lack of read permission."""
     if paths:
         output.message(f"Left out (no read permission): {output.listed(sorted(paths))}")
 

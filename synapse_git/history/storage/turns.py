@@ -26,13 +26,15 @@ _EARLIER_KIND = "turns"
 
 
 class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``start``, ``end``: in Unix seconds. It ends when the next one starts, so its background jobs count too.
+    """All that an agent does for one prompt.
 
+    ``start``, ``end``: in Unix seconds. It ends when the next one starts, so its background jobs count too.
     ``prompt``: the start of the prompt on one printable line; '' if unknown or turned off.
     ``session``: the id of the session that had the name. ``root``: the checkout in which it began.
     ``format``: 0 for a turn of release 0.3.0, which has only its time.
     ``histories``: if it spans several repositories, the names of their histories.
     ``checked_out``: Git wrote other commits' files in it, as in a pull. Clean files get no entry for that.
+    ``ran_commands``: it ran a shell command or an MCP tool, which may have changed more than files.
     """
 
     agent: str
@@ -45,6 +47,7 @@ class Turn(msgspec.Struct, frozen=True, omit_defaults=True):
     format: int = 0
     histories: tuple[str, ...] = ()
     checked_out: bool = False
+    ran_commands: bool = False
 
 
 _TURN = msgspec.msgpack.Decoder(Turn)
@@ -75,6 +78,16 @@ def note_checkout(store: Store, agent: str) -> None:
             store.change_fact(_KIND, _key(last), msgspec.msgpack.encode(replace(last, checked_out=True)))
 
 
+def note_command(store: Store, agent: str) -> None:
+    """Set `Turn.ran_commands` of the agent's last turn. Only a turn's first command costs a write."""
+    last = newest(store, agent)
+    if last is None or last.ran_commands:
+        return
+    with store.transaction():
+        if last := newest(store, agent):
+            store.change_fact(_KIND, _key(last), msgspec.msgpack.encode(replace(last, ran_commands=True)))
+
+
 def forget_prompts(store: Store, agent: str) -> None:
     """Erase those of ``agent``, unless its last turn has none: then that was done before."""
     with store.transaction():
@@ -84,7 +97,7 @@ def forget_prompts(store: Store, agent: str) -> None:
 
 
 def of(store: Store, agent: str) -> list[Turn]:
-    """Oldest first. A subagent's are its session's. A turn may have changed nothing."""
+    """The agent's turns, oldest first. A subagent's are its session's. A turn may have changed nothing."""
     session = agent.partition(SUBAGENT)[0]
     recorded = _decoded(store, store.facts_with_prefix(_KIND, f"{session}{SUBAGENT}"))
     return _with_ends(_joined(_earlier(store, session, store.fact(_EARLIER_KIND, session)), recorded))
