@@ -34,6 +34,8 @@ jobs:
         name: Install the keys of Debian's archive, which has the newer Git versions
         run: sudo apt-get update -qq && sudo apt-get install -y -qq debian-archive-keyring
       - if: matrix.session == 'agents'
+        run: sudo apt-get update -qq && sudo apt-get install -y -qq tmux
+      - if: matrix.session == 'agents'
         uses: actions/setup-node@v7
         with:
           node-version: "22"
