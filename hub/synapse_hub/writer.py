@@ -30,7 +30,7 @@ from synapse_hub.core.state import State, apply_all
 from synapse_hub.journal.journal import Journal, JournalBroken, Mark
 from synapse_hub.journal.rows_and_snapshots import Snapshot, capture
 from synapse_hub.journal.sqlite_store import LedByAnother, StoreError
-from synapse_hub.waiting_claims import DueLeases, Patience, Waiter, WaitingRoom
+from synapse_hub.waiting_claims import DueLeases, Patience, WaitingRoom
 
 MAX_BATCH = 256
 # Upper bounds of the histogram of batch durations in the metrics.
@@ -143,10 +143,6 @@ class Hub:
     @property
     def waiting(self) -> int:
         return len(self._room)
-
-    def waiters(self) -> list[Waiter]:
-        """The claims that wait for others to end."""
-        return self._room.waiters()
 
     @property
     def hub_id(self) -> str:

@@ -340,7 +340,7 @@ def serving(env: Mapping[str, str]) -> int:
 _ATTEMPTS = 4
 _JSON = ("Content-Type", "application/json")
 # A hub that runs answers a question at once, or hangs. What is to be done may have to wait for the disk.
-_QUERY_DEADLINE_S = 5.0
+_QUERY_DEADLINE_S = CLIENT_DEADLINE_SECONDS / 2
 # Nobody is about to change anything.
 _QUERY = ("Synapse-Query", "1")
 
@@ -375,11 +375,19 @@ def query(env: Mapping[str, str], target: str, **filters: str) -> Answer:
 
 
 def judge(
-    env: Mapping[str, str], agent: str, namespace: str, tree: str, paths: Iterable[str], *, unclaimed: str = "allow"
+    env: Mapping[str, str],
+    agent: str,
+    namespace: str,
+    tree: str,
+    paths: Iterable[str],
+    *,
+    unclaimed: str = "allow",
+    waits_for: Iterable[str] | None = None,
 ) -> Answer:
     """The verdict on an edit of ``paths`` that nobody has made yet: nothing is recorded. Raises as `command` does.
 
     ``unclaimed``: the policy on what no claim of the agent covers.
+    ``waits_for``: marks the poll of a waiter, and names the agents whose turns it waits out. The views show it.
     """
     headers = [
         ("Content-Type", repo_paths.PATHS_TYPE),
@@ -390,6 +398,8 @@ def judge(
         ("Synapse-Unclaimed", unclaimed),
         _QUERY,
     ]
+    if waits_for is not None:
+        headers.append(("Synapse-Waits-For", " ".join(map(texts.percent_encoded, waits_for))))
     return _ask(env, "POST", "/v2/guard", headers, b"\0".join(map(repo_paths.to_bytes, paths)))
 
 

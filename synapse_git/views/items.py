@@ -17,6 +17,7 @@ class Kind(StrEnum):
 
     QUESTION = "question"
     ERROR = "error"
+    WAITING = "waiting"
     LOSS = "loss"
     STASHED = "stashed"
     STALLED_LANDING = "stalled_landing"

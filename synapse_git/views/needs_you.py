@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
 from msgspec import structs
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.base import texts
-from synapse_git.views import conflict_items, marks
+from synapse_git.views import conflict_items, marks, wait_items
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, ItemDocument, Kind
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.rows import Writer
+from synapse_git.views.replies.worktrees import RunningWait
 
 W = TypeVar("W", bound=Writer)
 
@@ -24,13 +25,19 @@ def find(
     backlog: Iterable[Item],
     conflicts: Predicted,
     reader: Reader,
+    waits: Sequence[RunningWait],
 ) -> list[Item]:
-    """The most urgent kind first, and within a kind the newest. ``env`` leads to the hub's state directory.
+    """List what needs the person: the most urgent kind first, and within a kind the newest.
 
-    ``worktrees``: the shared git dir of each, by root. ``backlog``: `backlog.read` for each of those repositories.
+    ``env`` leads to the hub's state directory. ``worktrees``: the shared git dir of each, by root.
+    ``backlog``: `backlog.read` for each of those repositories, and `wait_items.stuck`.
     Raises: HubUnreachable, if the sessions are stored in a newer format.
     """
-    items = [*_questions(env, worktrees, reader), *conflict_items.added_to(backlog, conflicts)]
+    items = list(_questions(env, worktrees, reader))
+    for item in conflict_items.added_to(backlog, conflicts):
+        goes_on = item.kind is Kind.FINISHED and wait_items.is_waiting(item.agent, waits)
+        if not goes_on:
+            items.append(item)
     if any(item.kind is Kind.CONFLICT for item in items):
         items = conflict_items.without_seen(items, marks.SEEN.read(env))
     unique = {item.key: item for item in reversed(items)}

@@ -81,8 +81,9 @@ def _progress(branch: BranchState, conflicts: Sequence[str], *, breaks: bool) ->
 
 
 def _need(branch: BranchState, agents: Sequence[Writer], *, conflicts: bool, losses: bool) -> Need:
-    working = [agent for agent in agents if agent.state == "working"]
-    has_finished_work = any(agent.state in ("idle", "ended") and agent.work.files for agent in agents)
+    working = [agent for agent in agents if agent.state == "working" or agent.waits]
+    finished = [agent for agent in agents if agent.state in ("idle", "ended") and not agent.waits]
+    has_finished_work = any(agent.work.files for agent in finished)
     is_handed_in = branch.has_landed or branch.remote is OnRemote.PUSHED
     applies = {
         Need.ANSWER: any(agent.asking for agent in agents),

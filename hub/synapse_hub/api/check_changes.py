@@ -26,6 +26,8 @@ from synapse_hub.service.services import Services
 from synapse_hub.service.verdicts import Judgement, Trial
 from synapse_hub.team.peer_client import Reply
 
+_WAITS_FOR = "synapse-waits-for"
+
 
 class GuardPolicy(Body, frozen=True):
     """What to say of paths that no claim of the agent covers."""
@@ -56,13 +58,12 @@ async def guard(services: Services, request: Request) -> Response:
     await services.peer_feeds.wait_for_news(question.namespace)
     requests.drop_if_abandoned(request)
     is_local_query = "synapse-query" in request.headers and not requests.peer(request)
-    if is_local_query and services.consent and services.consent.may_ask(agent):
+    if is_local_query and ((services.consent and services.consent.may_ask(agent)) or _WAITS_FOR in request.headers):
         asked = list(body.paths)
         if streamed:
             async for paths in _stream(request, whole=False):
                 asked += paths
-        judgement = await query_with_consent(services, services.consent, question, asked, requests.principal(request))
-        return _response(services, judgement)
+        return _response(services, await _check(services, request, question, asked))
     trial = Trial(
         services,
         question,
@@ -77,6 +78,21 @@ async def guard(services: Services, request: Request) -> Response:
         async for paths in _stream(request, whole=body.claim):
             trial.judge(map(repo_paths.normalise, paths) if body.claim else paths)
     return _response(services, await trial.finish())
+
+
+async def _check(services: Services, request: Request, question: Question, paths: list[str]) -> Judgement:
+    """Answer a query that needs all its paths at once: one that the person may be asked about, or a waiter's poll."""
+    principal = requests.principal(request)
+    if services.consent and services.consent.may_ask(question.agent):
+        judgement = await query_with_consent(services, services.consent, question, paths, principal)
+    else:
+        trial = Trial(services, question, principal=principal, query=True)
+        trial.judge(paths)
+        judgement = await trial.finish()
+    if _WAITS_FOR in request.headers:
+        working = [unquote(name) for name in request.headers[_WAITS_FOR].split()]
+        services.waiters.note_check(question, paths, judgement.document().get("conflicts", ()), working)
+    return judgement
 
 
 def _response(services: Services, judgement: Judgement) -> Response:

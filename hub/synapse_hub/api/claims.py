@@ -49,6 +49,10 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
             raise Rejected(
                 "INVALID_REQUEST", "a forced release needs a reason", "Give reason_text: the holder is told it"
             )
+        with services.waiters.claiming(command, request.query_params.get("typed_in", "")):
+            return await check_and_decide(services, request, command)
+
+    async def check_and_decide(services: Services, request: Request, command: TaskCommand) -> Response:
         if requests.peer(request) or not services.team.settings.namespaces:
             return await decide(services, request, command)
         await services.claims.confirmed()

@@ -41,7 +41,7 @@ async def register(services: Services, request: Request) -> Response:
 
 
 async def worktrees(services: Services, request: Request) -> Response:
-    """``GET /v2/worktrees``; with ``?worktree=ID`` that one, if it is known."""
+    """``GET /v2/worktrees``: list them and the running waits; with ``?worktree=ID`` only that one, if it is known."""
     state, now = services.hub.state, services.hub.now()
     wanted = request.query_params.get("worktree")
     if wanted is None:
@@ -49,7 +49,8 @@ async def worktrees(services: Services, request: Request) -> Response:
     else:
         found = [wanted] if wanted in state.worktrees else []
     listed = [document(services, state, worktree, now) for worktree in found]
-    return responses.document({"worktrees": listed}, state.seq, now)
+    waits = services.waiters.current() if wanted is None else []
+    return responses.document({"worktrees": listed, "waits": waits}, state.seq, now)
 
 
 # ---- what other watchers say ----

@@ -23,6 +23,7 @@ from synapse_hub.service.overview.notifications import Notifications
 from synapse_hub.service.overview.view import Overview
 from synapse_hub.service.roster import Roster
 from synapse_hub.service.teams.machine_claims import MachineClaims
+from synapse_hub.service.waiters import Waiters
 from synapse_hub.team.feed import Feed
 from synapse_hub.team.feed_client import Follower, PeerFeeds
 from synapse_hub.team.forwarding import Forwarder, Reports, RequestOrder
@@ -90,7 +91,10 @@ class Services:
         self.journal_path = journal_path
         self.checkouts = CheckoutMemory()
         self.changes = Changes()
-        self.overview = Overview(hub, self.leases, self.checkouts, self.changes, journal_path, self.outlines)
+        self.waiters = Waiters(hub, self.leases)
+        self.overview = Overview(
+            hub, self.leases, self.checkouts, self.changes, journal_path, self.outlines, self.waiters
+        )
         self.notifications = Notifications(self.overview.attention)
         # Up to which message each agent was told that something waits for it.
         self.mentioned: dict[str, int] = {}

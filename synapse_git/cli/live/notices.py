@@ -10,7 +10,9 @@ from collections.abc import Iterator, Sequence
 from rich.text import Text
 
 from synapse_git.base import texts
+from synapse_git.views import wait_items
 from synapse_git.views.items import Kind, ListedItem
+from synapse_git.views.reader import Reader
 from synapse_git.views.replies.overview import Activity, Agent, News, Place
 
 _STATES = ("working", "idle", "blocked", "waiting for you")
@@ -18,6 +20,7 @@ _FILES_OF_TURN = re.compile(r"( turn \d+| \d+ turns) \(.*\)$")
 _NEEDS = {
     Kind.QUESTION: ("?", "bold yellow"),
     Kind.ERROR: ("✕", "red"),
+    Kind.WAITING: ("?", "yellow"),
     Kind.LOSS: ("✕", "red"),
     Kind.STASHED: ("▲", "yellow"),
     Kind.STALLED_LANDING: ("?", "yellow"),
@@ -83,7 +86,7 @@ def _need(item: ListedItem, text: str) -> Text:
         line.append(". Press a", "bold")
     elif item.kind == Kind.LOSS:
         line.append(". Press l", "bold")
-    elif item.kind in (Kind.CONFLICT, Kind.STASHED, Kind.MESSAGE):
+    elif item.kind in (Kind.WAITING, Kind.CONFLICT, Kind.STASHED, Kind.MESSAGE):
         line.append(f". {item.advice}", "dim")
     elif item.detail:
         detail = texts.said(item.detail, most=None)
@@ -123,5 +126,4 @@ def events(news: Sequence[News], activity: Sequence[Activity], ahead: float) -> 
 
 def _waits(agent: Agent) -> Iterator[str]:
     for wait in agent.waits:
-        verb = "wait" if agent.name == "you" else "waits"
-        yield f"{agent.name} {verb} for {wait.holder}: {texts.few(wait.paths, 2) or 'everything'}"
+        yield wait_items.sentence(agent.name, wait, Reader())

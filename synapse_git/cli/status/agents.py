@@ -20,8 +20,9 @@ from synapse_git.client import hub_client
 from synapse_git.history.storage import location
 from synapse_git.repo import uncommitted
 from synapse_git.views import side_by_side
-from synapse_git.views.replies.rows import Counts
+from synapse_git.views.replies.rows import Counts, Wait
 from synapse_git.views.replies.status import StatusRow, StatusWriter
+from synapse_git.views.replies.worktrees import RunningWait
 
 # How long to wait for the hub to record a repository with several worktrees. It gives up on a slow one before that.
 _SYNC_PATIENCE_S = 3.0
@@ -37,8 +38,8 @@ class Writers(NamedTuple):
     is_slow: bool = False
 
 
-def find(context: Context, worktrees: Sequence[Worktree]) -> dict[str, Writers]:
-    """By root, for those that exist. Left out are agents of which nothing is known but the name."""
+def find(context: Context, worktrees: Sequence[Worktree], waits: Sequence[RunningWait]) -> dict[str, Writers]:
+    """List the writers of each existing worktree, by root. Agents of which only the name is known are left out."""
     states = agent_states.read(context.hub)
     calls = pending_calls.awaited(context.hub)
     standing = [worktree for worktree in worktrees if not worktree.is_gone]
@@ -63,11 +64,17 @@ def find(context: Context, worktrees: Sequence[Worktree]) -> dict[str, Writers]:
                 state=states.of(name).state,
                 asks=[call.id for call in asking if call.agent == name],
                 work=changed.get(name, Counts()),
+                waits=_waits_of(name, waits),
             )
             for name in names
         ]
         writers[worktree.root] = Writers(agents, is_slow=worktree.root not in lines)
     return writers
+
+
+def _waits_of(session: str, waits: Sequence[RunningWait]) -> list[Wait]:
+    own = [wait for wait in waits if agent_names.related(wait.agent, session)]
+    return [Wait(holder=wait.holder, paths=wait.paths, since=wait.since) for wait in own]
 
 
 def documents(rows: Sequence[StatusRow]) -> list[dict[str, Any]]:

@@ -16,7 +16,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import CheckoutError
-from synapse_git.cli.common import columns, other_hosts, output, worktree_setup
+from synapse_git.cli.common import columns, other_hosts, output, path_display, worktree_setup
 from synapse_git.cli.common.command import command, complete_tasks, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status import agents as status_agents
@@ -32,16 +32,18 @@ from synapse_git.cli.worktrees import table as worktree_table
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import conflict_items, needs_you, old_sessions, worktree_rows
+from synapse_git.views import conflict_items, needs_you, old_sessions, wait_items, worktree_rows
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.decoding import decode
 from synapse_git.views.replies.status import Listed, StatusRow
-from synapse_git.views.replies.worktrees import Worktrees
+from synapse_git.views.replies.worktrees import RunningWait, Worktrees
 
 if TYPE_CHECKING:
     from synapse_git.views.replies.machines import RemoteMachine
+
+_MAX_WAITS = 10
 
 
 @command()
@@ -53,8 +55,8 @@ if TYPE_CHECKING:
 def status(context: Context, task: str | None, everywhere: bool, all_hosts: bool, watch: bool, verbose: bool) -> None:
     """Show what needs you, and the agents' work in each worktree.
 
-    It also lists the claims made with `claim`. Outside a repository it covers the whole machine. With TASK, it shows
-    that claim: its holder, paths and notes.
+    It also lists the claims made with `claim`, and who waits for whom. Outside a repository it covers the whole
+    machine. With TASK, it shows that claim: its holder, paths and notes.
 
     \b
       synapse-git status          # in this repository
@@ -99,6 +101,7 @@ class Overview(NamedTuple):
     namespace: str
     now: float
     colleagues_claims: int
+    waits: list[RunningWait]
 
     @property
     def names(self) -> dict[str, str]:
@@ -139,13 +142,15 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
     shown = [item for item in listed if not item.gone or item.worktree in claimed]
     shown.sort(key=lambda item: (item.worktree != tree, item.namespace != namespace, str(item.root)))
     worktrees = status_worktrees.with_branches(shown, here)
-    writers = status_agents.find(context, worktrees)
+    waits = [_with_real_spelling(wait) for wait in reply.waits]
+    waits_here = [wait for wait in waits if not here or wait.worktree in ids]
+    writers = status_agents.find(context, worktrees, waits)
     warnings = status_warnings.find(context, here)
     warnings.other.extend({f"lost work cannot be recovered: {why}" for item in listed if (why := _why_no_copies(item))})
     used = {item.repository for item in shown if item.worktree in claimed or status_worktrees.matters(item)}
     wanted = [worktree for worktree in worktrees if here or worktree.repository in used]
     conflicts = status_conflicts.find(context, wanted)
-    items = status_needs.find(context, wanted, conflicts)
+    items = status_needs.find(context, wanted, conflicts, waits)
     rows = _rows(wanted, writers, conflicts, items)
     hosts, machines = None, []
     if all_hosts:
@@ -165,6 +170,7 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
             "branches": worktree_rows.by_urgency(rows),
             "claims": claims,
             "needs_you": [item.listed(ids_by_root.get(item.root, "")) for item in items],
+            "waits": waits_here,
             "warnings": [*warnings.also_items, *warnings.other],
             "worktrees": [item | legacy.worktree_keys(item, context.env) for item in msgspec.to_builtins(listed)],
         }
@@ -187,10 +193,15 @@ def _show(context: Context, everywhere: bool, all_hosts: bool, verbose: bool) ->
             namespace,
             reply.now,
             len(colleagues),
+            waits_here,
         )
         _print(context, overview, here, warnings, verbose=verbose)
     output.flush()
     return reply.seq
+
+
+def _with_real_spelling(wait: RunningWait) -> RunningWait:
+    return msgspec.structs.replace(wait, paths=path_display.spelling(wait.worktree).all(wait.paths))
 
 
 def _why_no_copies(item: Listed) -> str:
@@ -250,6 +261,7 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
     old = set() if verbose else old_sessions.find(agent_names.sessions(context.hub), overview.rows, items)
     needs = status_needs.lines(old_sessions.fold_items(items, old), reader, width, here, context.directory)
     notes = [
+        *_waits(overview.waits, reader, verbose=verbose),
         *worktree_table.merged(overview.rows),
         *_foreign_edits(listed, overview.now, warnings.seen_at, reader),
         *(columns.in_two_lines(f"warning: {warning}", width) for warning in warnings.other),
@@ -289,6 +301,18 @@ def _print(context: Context, overview: Overview, here: Checkout | None, warnings
         output.message("note: to see the other machines: synapse-git status --all-hosts")
     if here:
         _warn_of_no_owner(here)
+
+
+def _waits(waits: Sequence[RunningWait], reader: Reader, *, verbose: bool) -> list[str]:
+    """A line for each wait, the longest first."""
+    lines = []
+    for wait in sorted(waits, key=lambda wait: wait.since):
+        line = f"{wait_items.sentence(wait.agent, wait, reader)} ({texts.span(time.time() - wait.since)})"
+        if line not in lines:
+            lines.append(line)
+    if verbose or len(lines) <= _MAX_WAITS + 1:
+        return lines
+    return [*lines[:_MAX_WAITS], f"and {len(lines) - _MAX_WAITS} more waits: synapse-git status -v"]
 
 
 def _foreign_edits(worktrees: Sequence[Listed], now: float, seen_at: float, reader: Reader) -> list[str]:

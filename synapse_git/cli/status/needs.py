@@ -15,12 +15,13 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.client import hub_client
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import backlog, colleague_messages, needs_you, side_by_side, worktree_rows
+from synapse_git.views import backlog, colleague_messages, needs_you, side_by_side, wait_items, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.colleague_messages import UnreadMessage
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item, Kind, ListedItem
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.worktrees import RunningWait
 
 _INDENT = "  "
 # Of these kinds only a few are listed. Each with what the rest is called, and the command that lists all.
@@ -28,7 +29,10 @@ _MAX_OF_A_KIND = 5
 _MORE = {Kind.LOSS: ("earlier losses", "recover"), Kind.CONFLICT: ("more conflicts", "conflicts")}
 
 
-def find(context: Context, worktrees: Sequence[Worktree], conflicts: Predicted) -> list[Item]:
+def find(
+    context: Context, worktrees: Sequence[Worktree], conflicts: Predicted, waits: Sequence[RunningWait]
+) -> list[Item]:
+    """List what needs the person in these worktrees. ``waits``: all on this machine."""
     reader = Reader.of(context)
     repositories = {worktree.root: worktree.repository for worktree in worktrees if worktree.repository}
 
@@ -39,7 +43,12 @@ def find(context: Context, worktrees: Sequence[Worktree], conflicts: Predicted) 
     stored = [item for items in backlogs.values() for item in items]
     if repositories and hub_client.Asker.pending and reader.is_person(hub_client.Asker.agent):
         stored += colleague_messages.items(_unread(context), min(repositories.values()))
-    return needs_you.find(context.hub, repositories, stored, conflicts, reader)
+    places = {}
+    for worktree in worktrees:
+        if worktree.listed and worktree.repository:
+            places[worktree.listed.worktree] = (worktree.repository, worktree.root)
+    stored += wait_items.stuck(context.hub, waits, places, reader)
+    return needs_you.find(context.hub, repositories, stored, conflicts, reader, waits)
 
 
 def _unread(context: Context) -> Iterator[UnreadMessage]:
@@ -87,7 +96,9 @@ def _from_inside(advice: str, root: str) -> str:
 
 
 def _of_item(item: ListedItem, width: int) -> list[str]:
-    ago = "" if item.kind in (Kind.QUESTION, Kind.CONFLICT) else f" {texts.span(time.time() - item.at)} ago"
+    ago = (
+        "" if item.kind in (Kind.QUESTION, Kind.WAITING, Kind.CONFLICT) else f" {texts.span(time.time() - item.at)} ago"
+    )
     line = f"{_INDENT}{item.text}{ago}"
     if item.kind is Kind.FINISHED:
         return [line, columns.cut(f'{_INDENT * 2}"{item.detail}"', width)] if item.detail else [line]

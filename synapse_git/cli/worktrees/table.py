@@ -88,7 +88,7 @@ def _state(agent: Writer, reader: Reader) -> str:
         return "asks you"
     if agent.error:
         return "failed"
-    if agent.is_blocked:
+    if agent.waits:
         return "blocked"
     if agent.name.endswith(" or you") and not reader.is_agent:
         return "may be yours"

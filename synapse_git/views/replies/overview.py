@@ -37,12 +37,6 @@ class Task(Struct, frozen=True):
     owner: str
 
 
-class Wait(Struct, frozen=True, kw_only=True):
-    holder: str = field(name="for")
-    paths: Sequence[str]
-    since: int
-
-
 class Ask(Struct, frozen=True):
     """A call that waits for `allow`."""
 
@@ -63,7 +57,6 @@ class Agent(Writer, frozen=True, kw_only=True):
     paths: Sequence[str] = ()
     tasks: Sequence[Task] = ()
     seen: int | None = None
-    waits: Sequence[Wait] = ()
     wanted: Sequence[str] = ()
     asks: Sequence[Ask] = ()
     messages: int = 0
@@ -71,10 +64,6 @@ class Agent(Writer, frozen=True, kw_only=True):
     @property
     def is_visitor(self) -> bool:
         return super().is_visitor and not self.tasks and not self.waits
-
-    @property
-    def is_blocked(self) -> bool:
-        return bool(self.waits)
 
     @property
     def claimed(self) -> str:

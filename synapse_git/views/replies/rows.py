@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import StrEnum
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from synapse_git.base.repo_paths import WirePath
 
@@ -30,6 +30,14 @@ class Counts(Struct, frozen=True):
     removed: int = 0
 
 
+class Wait(Struct, frozen=True, kw_only=True):
+    """What a writer waits for: ``paths``, which ``holder`` has. ``since``: in Unix seconds."""
+
+    holder: str = field(name="for")
+    paths: Sequence[str]
+    since: int
+
+
 class Writer(Struct, frozen=True, kw_only=True):
     """An agent, or the person. ``state``: working, idle or ended; '' without hooks.
 
@@ -45,16 +53,12 @@ class Writer(Struct, frozen=True, kw_only=True):
     error: str = ""
     unseen: int = 0
     answer: str = ""
+    waits: Sequence[Wait] = ()
 
     @property
     def is_visitor(self) -> bool:
         """Is nothing known of it but its name?"""
         return not self.state and not self.work.files
-
-    @property
-    def is_blocked(self) -> bool:
-        """Is it known to wait for somebody's claim?"""
-        return False
 
     @property
     def claimed(self) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct, field
 
 from synapse_git.base.repo_paths import WirePath
+from synapse_git.views.replies.rows import Wait
 
 
 class Watch(Struct, frozen=True):
@@ -57,7 +58,21 @@ class Registered(Struct, frozen=True, kw_only=True):
     conflicts: Sequence[Conflict] = ()
 
 
+class RunningWait(Wait, frozen=True, kw_only=True):
+    """A wait of ``agent``, listed under the id ``worktree``.
+
+    ``task``: the claim in its way; '' if it only waits for the end of the holder's turn.
+    """
+
+    agent: str
+    worktree: str
+    task: str = ""
+
+
 class Worktrees(Struct, frozen=True):
+    """The hub's worktrees, and who waits in them."""
+
     worktrees: Sequence[Registered]
     seq: int
     now: float
+    waits: Sequence[RunningWait] = ()

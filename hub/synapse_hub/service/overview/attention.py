@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import chain
 
@@ -13,15 +13,17 @@ from synapse_git.agents import agent_names, agent_tasks, pending_calls
 from synapse_git.base import files, layout
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.landing.model import activity, results
-from synapse_git.views import backlog, branch_states, colleague_messages, conflict_items, needs_you
+from synapse_git.views import backlog, branch_states, colleague_messages, conflict_items, needs_you, wait_items
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.colleague_messages import UnreadMessage
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.items import Item
 from synapse_git.views.reader import Reader
+from synapse_git.views.replies.worktrees import RunningWait
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview.refreshed import Refreshed, Source
 from synapse_hub.service.scratch_worktrees import is_scratch
+from synapse_hub.service.waiters import Waiters
 from synapse_hub.threads import in_own_thread
 from synapse_hub.writer import Hub
 
@@ -35,7 +37,8 @@ _POLLS_AFTER_A_CHANGE = 3
 class Attention:
     """Belongs to the event loop. It reads disks in one thread at a time, so one that hangs leaves the list stale."""
 
-    def __init__(self, hub: Hub, checkouts: CheckoutMemory) -> None:
+    def __init__(self, hub: Hub, checkouts: CheckoutMemory, waiters: Waiters) -> None:
+        self._waiters = waiters
         self._hub = hub
         self._person = agent_names.person(os.environ)
         self._checkouts = checkouts
@@ -55,23 +58,25 @@ class Attention:
         await self._await_reading(patience_s)  # one that began earlier may have missed the latest change
         if self._reading is None:
             entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
-            worktrees = {from_wire(entry.root): entry.repository for entry in entries if entry.repository}
+            places = {
+                entry.worktree: (entry.repository, from_wire(entry.root)) for entry in entries if entry.repository
+            }
             conflicts = dict(self._checkouts.predicted)
-            messages = self._messages()
-            self._reading = asyncio.ensure_future(in_own_thread(self._read, worktrees, conflicts, messages, at_once))
+            read = partial(self._read, places, conflicts, self._messages(), self._waiters.current(), at_once)
+            self._reading = asyncio.ensure_future(in_own_thread(read))
             self._reading_since = time.monotonic()
             await self._await_reading(patience_s)
         return self._items
 
     async def items_if_changed(self, is_wanted: Callable[[str], bool]) -> list[Item] | None:
-        """For polling. Empty unless a turn, a question, a loss, a landing or a conflict may have added one.
+        """Poll for items. Empty unless a turn, question, wait, loss, landing or conflict may have added one.
 
         None if nothing was read after such a change, because no repository ``is_wanted`` and no view has asked yet.
         """
         repositories = {entry.repository for entry in self._hub.state.worktrees.values()} - {""}
         losses = [self._checkouts.watched(worktree).lost for worktree in self._hub.state.worktrees]
         conflicts = [item.key for item in conflict_items.added_to((), self._checkouts.predicted)]
-        signs = losses, conflicts, await in_own_thread(_signs_on_disk, repositories)
+        signs = losses, conflicts, self._waiters.stamp(), await in_own_thread(_signs_on_disk, repositories)
         if signs != self._signs:
             self._signs = signs
             # A status line cannot wait for a slow reading, so the list stays fresh once it has been asked for.
@@ -104,12 +109,19 @@ class Attention:
             self._items = reading.result()
 
     def _read(
-        self, worktrees: Mapping[str, str], conflicts: Predicted, messages: list[Item], at_once: bool
+        self,
+        places: Mapping[str, tuple[str, str]],
+        conflicts: Predicted,
+        messages: list[Item],
+        waits: Sequence[RunningWait],
+        at_once: bool,
     ) -> list[Item]:
         reader = Reader(self._person)
+        worktrees = {root: repository for repository, root in places.values()}
         sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}
         backlogs = self._backlogs.get(sources, at_once=at_once)
-        return needs_you.find(os.environ, worktrees, chain(messages, *backlogs.values()), conflicts, reader)
+        found = chain(messages, wait_items.stuck(os.environ, waits, places, reader), *backlogs.values())
+        return needs_you.find(os.environ, worktrees, found, conflicts, reader, waits)
 
     def _source(self, repository: str, reader: Reader) -> Source[list[Item]]:
         """The hub starts Git only in guarded repositories."""

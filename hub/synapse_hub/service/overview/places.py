@@ -20,10 +20,11 @@ from synapse_git.merging.conflict import Conflict
 from synapse_git.views import conflict_items, needs_you, other_sides, worktree_rows
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.items import Item, Kind
-from synapse_git.views.replies.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Wait, Work
+from synapse_git.views.replies.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Work
+from synapse_git.views.replies.rows import Wait
+from synapse_git.views.replies.worktrees import RunningWait
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.overview import waits
 from synapse_hub.service.overview.day import Day
 from synapse_hub.service.overview.details import CheckoutDetails, Details
 from synapse_hub.service.overview.news import SHOWN_PATHS
@@ -42,7 +43,14 @@ class Places:
     """Made for one look, on the event loop."""
 
     def __init__(
-        self, hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: Day, details: Details, items: Sequence[Item]
+        self,
+        hub: Hub,
+        leases: LeaseCache,
+        checkouts: CheckoutMemory,
+        day: Day,
+        details: Details,
+        items: Sequence[Item],
+        waits: Sequence[RunningWait],
     ) -> None:
         self._items = items
         self._state = hub.state
@@ -54,11 +62,10 @@ class Places:
         self._day = day
         self._details = details
         self._seen = dict(checkouts.present(time.time()))
-        found = waits.current(hub, leases, checkouts, day)
         self._waits = [
-            (self._name(agent), msgspec.structs.replace(wait, owner=self._name(wait.owner)))
-            for agent, wait in found
-            if details.agents.of(agent).state != "ended"
+            msgspec.structs.replace(wait, agent=self._name(wait.agent), holder=self._name(wait.holder))
+            for wait in waits
+            if details.agents.of(wait.agent).state != "ended"
         ]
 
     def listed(self, only: str = "") -> list[Place]:
@@ -101,7 +108,7 @@ class Places:
         for (_, worktree), agents in self._seen.items():
             # The person's lines are in the row `you`, so that name would only add an empty one.
             yield from ((worktree, agent) for agent in agents if agent != self._details.person)
-        yield from ((wait.worktree, agent) for agent, wait in self._waits)
+        yield from ((wait.worktree, wait.agent) for wait in self._waits)
         for worktree, details in self._details.checkouts.items():
             yield from ((worktree, call.agent) for call in details.asking)
         ids = {location.root: worktree for worktree, location in self._details.locations.items()}
@@ -163,11 +170,11 @@ class Places:
         state = self._details.agents.of(name)
         mailbox = self._details.person if name == YOU else name
         waits, wanted = [], set()
-        for waiter, wait in self._waits:
-            if waiter == name:
-                waits.append(Wait(holder=wait.owner, paths=wait.paths, since=int(wait.at + self._ahead)))
-            if wait.owner == name:
-                wanted.add(waiter)
+        for wait in self._waits:
+            if wait.agent == name:
+                waits.append(Wait(holder=wait.holder, paths=wait.paths, since=wait.since))
+            if wait.holder == name:
+                wanted.add(wait.agent)
         agent = Agent(
             name=name,
             prompt=state.first_prompt,

@@ -21,6 +21,7 @@ from synapse_git.views.replies.overview import Activity, Snapshot, Span
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
+from synapse_hub.service.overview import waits
 from synapse_hub.service.overview.attention import Attention
 from synapse_hub.service.overview.day import MOST_SPANS, Day
 from synapse_hub.service.overview.details import DetailReader, Details, Location
@@ -28,6 +29,7 @@ from synapse_hub.service.overview.news import SHOWN_PATHS
 from synapse_hub.service.overview.places import Places, clock_ahead
 from synapse_hub.service.overview.spelling import ViewSpelling
 from synapse_hub.service.scratch_worktrees import is_scratch
+from synapse_hub.service.waiters import Waiters
 from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.threads import in_own_thread
@@ -56,7 +58,9 @@ class Overview:
         changes: Changes,
         journal_path: str,
         outlines: OutlineBoard,
+        waiters: Waiters,
     ) -> None:
+        self._waiters = waiters
         self._outlines = outlines
         self._hub = hub
         self._leases = leases
@@ -64,7 +68,7 @@ class Overview:
         self._changes = changes
         self._journal_path = journal_path
         self._day = Day(agent_names.person(os.environ))
-        self.attention = Attention(hub, checkouts)
+        self.attention = Attention(hub, checkouts, waiters)
         self._spelling = ViewSpelling()
         self._turn = asyncio.Lock()
         self._pause_until = 0.0
@@ -205,4 +209,5 @@ class Overview:
         return self._reader.read(entries, at_once=at_once), time.thread_time() - began
 
     def _places(self, details: Details, items: Sequence[Item]) -> Places:
-        return Places(self._hub, self._leases, self._checkouts, self._day, details, items)
+        blocked = waits.current(self._hub, self._leases, self._checkouts, self._day, self._waiters)
+        return Places(self._hub, self._leases, self._checkouts, self._day, details, items, blocked)

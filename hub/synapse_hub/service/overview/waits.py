@@ -1,31 +1,39 @@
-"""Who is waiting for whom.
+"""Who is blocked by whom, in the live view and on the page.
 
-A `claim --wait` waits for as long as it runs. After a refused claim or edit, an agent counts as waiting only for a few
-minutes, and only until it claims, edits or commits something else.
+Besides the running waits, a refused claim or edit counts for a few minutes, until its agent does something else.
 """
 
 from __future__ import annotations
 
 import time
 
-from synapse_hub.core.claim import TaskKey
+from synapse_git.views.replies.worktrees import RunningWait
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.overview.day import Day, Wait
-from synapse_hub.service.overview.news import shown_paths
+from synapse_hub.service.overview.places import clock_ahead
+from synapse_hub.service.waiters import Waiters
 from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.writer import Hub
 
 _AFTER_REFUSAL_S = 600.0
 
 
-def current(hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: Day) -> list[tuple[str, Wait]]:
-    """Each waiting agent with what it waits for. Drops the waits that are over from ``day``."""
+def current(hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: Day, waiters: Waiters) -> list[RunningWait]:
+    """List the running waits and the recent refusals. Drops the refusals that no longer count from ``day``."""
     now = hub.now()
+    found = waiters.current()
+    waiting = {wait.agent for wait in found}
     for (agent, task), wait in list(day.waits.items()):
         claim = hub.state.live(task, now) or leases.get(task, now)
-        if claim is None or claim.owner != wait.owner or _has_moved_on(agent, wait, checkouts, now):
+        is_held = claim is not None and claim.owner == wait.owner
+        # A wait replaces the refusal before it, so that a waiter which is killed leaves nothing behind.
+        is_replaced = agent in waiting or waiters.has_waited_since(agent, wait.at)
+        if not is_held or is_replaced or _has_moved_on(agent, wait, checkouts, now):
             del day.waits[agent, task]
-    return [(agent, wait) for (agent, _), wait in (day.waits | _queued(hub)).items()]
+            continue
+        since = int(wait.at + clock_ahead(hub))
+        found.append(RunningWait(agent=agent, holder=wait.owner, paths=wait.paths, since=since, worktree=wait.worktree))
+    return found
 
 
 def _has_moved_on(agent: str, wait: Wait, checkouts: CheckoutMemory, now: float) -> bool:
@@ -33,12 +41,3 @@ def _has_moved_on(agent: str, wait: Wait, checkouts: CheckoutMemory, now: float)
         return True
     refused_at = wait.at + time.time() - now
     return bool(checkouts.activity(("", wait.worktree)).edited_since(agent, refused_at, pending=False))
-
-
-def _queued(hub: Hub) -> dict[tuple[str, TaskKey], Wait]:
-    found = {}
-    for waiter in hub.waiters():
-        for conflict in waiter.refusal.conflicts:
-            claim = conflict.claim
-            found[waiter.agent, claim.key] = Wait(waiter.since, claim.worktree, claim.owner, shown_paths(claim.paths))
-    return found

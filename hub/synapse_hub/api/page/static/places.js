@@ -16,6 +16,7 @@ function file(path, number) {
 function drawState(agent) {
 	if (agent.asking) return make("span", { class: "since asking" }, "asks you");
 	if (agent.error) return make("span", { class: "since failed" }, "failed");
+	if (agent.waits.length) return make("span", { class: "since asking" }, "blocked");
 	if (agent.state) return make("span", { class: `since ${agent.state}` }, agent.state);
 	if (isUncertain(agent)) return make("span", { class: "since" }, agent.name.endsWith(" or you") ? "may be yours" : "either");
 	const at = agent.since || agent.seen;

@@ -1,0 +1,166 @@
+"""Track the `claim --wait` and `check --wait` that are running, so that the views can show who waits for whom.
+
+Nothing is granted from here, and nothing is stored: after a restart each waiter asks again.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any, NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import AUTOMATIC, MAX_WAITERS
+from synapse_git.views.replies.worktrees import RunningWait
+from synapse_hub.core.commands import TakeClaim, TaskCommand
+from synapse_hub.core.grant_claim import in_the_way
+from synapse_hub.core.refusals import Conflict
+from synapse_hub.core.state import State, with_claim
+from synapse_hub.core.verdict import Question
+from synapse_hub.service.overview.news import shown_paths
+from synapse_hub.team.lease_cache import LeaseCache
+from synapse_hub.writer import Hub
+
+# `check --wait` polls every second. After this long without a poll, it has ended or was killed.
+_POLL_TIMEOUT_S = 4.0
+
+
+class _OpenClaim(NamedTuple):
+    command: TakeClaim
+    typed_in: str
+    since: int
+
+
+class _PollingCheck(NamedTuple):
+    waits: list[RunningWait]
+    since: int
+    expires_at: float
+
+
+class Waiters:
+    """The running waits at one hub, also those that it has forwarded. Belongs to the event loop."""
+
+    def __init__(self, hub: Hub, leases: LeaseCache) -> None:
+        self._hub = hub
+        self._leases = leases
+        self._claims: dict[object, _OpenClaim] = {}
+        self._checks: dict[tuple[str, ...], _PollingCheck] = {}
+        self._last_waited: dict[str, float] = {}
+
+    @contextmanager
+    def claiming(self, command: TaskCommand, typed_in: str) -> Iterator[None]:
+        """List ``command`` during the block, if it is a claim that may wait. ``typed_in``: a worktree's id, or ''."""
+        if not isinstance(command, TakeClaim) or not command.wait_s:
+            yield
+            return
+        request = object()
+        self._claims[request] = _OpenClaim(command, typed_in, int(time.time()))
+        try:
+            yield
+        finally:
+            del self._claims[request]
+            self._note_waiting(command.agent)
+
+    def note_check(
+        self, question: Question, paths: Sequence[str], conflicts: Sequence[Mapping[str, Any]], working: Sequence[str]
+    ) -> None:
+        """Record one poll of `check --wait`. ``conflicts``: of its verdict. ``working``: whose turns it waits out."""
+        self._expire_checks()
+        key = (question.agent, question.worktree, *shown_paths(paths))
+        since = self._checks[key].since if key in self._checks else int(time.time())
+        tasks = dict.fromkeys(working, "")
+        for conflict in conflicts:
+            ends_with_turn = conflict["task_id"].startswith(AUTOMATIC) and agent_names.is_session(question.agent)
+            if ends_with_turn:
+                tasks.setdefault(conflict["owner"], "")
+            else:
+                tasks[conflict["owner"]] = conflict["task_id"]
+        worktree = self._worktree(question.namespace, question.worktree)
+        paths = shown_paths(paths)
+        waits = [
+            RunningWait(agent=question.agent, holder=holder, paths=paths, since=since, worktree=worktree, task=task)
+            for holder, task in tasks.items()
+        ]
+        self._checks[key] = _PollingCheck(waits, since, time.monotonic() + _POLL_TIMEOUT_S)
+        trim(self._checks, MAX_WAITERS)
+        self._note_waiting(question.agent)
+
+    def has_waited_since(self, agent: str, at: float) -> bool:
+        """Tell whether ``agent`` has polled or ended a wait after ``at``, by the lease clock."""
+        return self._last_waited.get(agent, 0.0) > at
+
+    def stamp(self) -> object:
+        """Return a cheap value that changes when a wait begins or ends."""
+        self._expire_checks()
+        return [*self._claims, *self._checks]
+
+    def current(self) -> list[RunningWait]:
+        """List each wait once for every claim or agent that is in its way now."""
+        self._expire_checks()
+        waits = []
+        if self._claims:
+            state = self._known_claims()
+            for request in self._claims.values():
+                waits += self._waits_of(request, state)
+        for check in self._checks.values():
+            waits += check.waits
+        return waits
+
+    def _known_claims(self) -> State:
+        """This hub's claims, and those that the owners of the awaited namespaces have reported."""
+        state = self._hub.state
+        namespaces = {request.command.namespace for request in self._claims.values()}
+        for cached in self._leases.all(self._hub.now()):
+            if cached.claim and cached.claim.namespace in namespaces:
+                state = with_claim(state, cached.key, cached.claim)
+        return state
+
+    def _waits_of(self, request: _OpenClaim, state: State) -> Iterator[RunningWait]:
+        command = request.command
+        for conflict in _conflicts(request, state, self._hub.now()):
+            claim = conflict.claim
+            yield RunningWait(
+                agent=command.agent,
+                holder=claim.owner,
+                paths=shown_paths(filter(None, conflict.changed)) or shown_paths(claim.paths),
+                since=request.since,
+                worktree=self._worktree(command.namespace, request.typed_in or command.worktree or ""),
+                task=claim.task_id,
+            )
+
+    def _worktree(self, namespace: str, label: str) -> str:
+        """Where to list a wait. One for a name, or from another machine, goes to its project's main worktree."""
+        known = self._hub.state.worktrees
+        if label in known:
+            return label
+        in_project = [entry for entry in known.values() if entry.namespace == namespace]
+        in_project.sort(key=lambda entry: entry.repository != f"{entry.root}/.git")
+        return in_project[0].worktree if in_project else ""
+
+    def _note_waiting(self, agent: str) -> None:
+        self._last_waited.pop(agent, None)
+        self._last_waited[agent] = self._hub.now()
+        trim(self._last_waited, MAX_WAITERS)
+
+    def _expire_checks(self) -> None:
+        for key, check in list(self._checks.items()):
+            if check.expires_at < time.monotonic():
+                del self._checks[key]
+
+
+def _conflicts(request: _OpenClaim, state: State, now: float) -> list[Conflict]:
+    """What keeps a claim from being granted: the holder of its task, or else those of its paths."""
+    command = request.command
+    key = (command.namespace, command.task_id)
+    held = state.live(key, now)
+    if held and held.owner != command.agent:
+        return [Conflict(held)]
+    if command.paths is None:  # a renewal
+        return []
+    tree = held.worktree if held else command.worktree or ""
+    found, _ = in_the_way(state, command.agent, command.namespace, tree, command.paths, now, besides=key)
+    if not found and request.typed_in:  # a team's claim also waits for the edits in its own checkout
+        found, _ = in_the_way(state, command.agent, command.namespace, request.typed_in, command.paths, now)
+    return found

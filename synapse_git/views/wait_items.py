@@ -1,0 +1,87 @@
+"""Describe who waits for whom, and find the waits that need the person because their holder will not go on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.base import texts
+from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
+from synapse_git.client.claiming import RESERVATION
+from synapse_git.views import marks
+from synapse_git.views.items import Item, Kind
+from synapse_git.views.reader import Reader
+from synapse_git.views.replies.rows import Wait
+from synapse_git.views.replies.worktrees import RunningWait
+
+
+def sentence(agent: str, wait: Wait, reader: Reader) -> str:
+    """Say what ``agent`` waits for, as in ``claude-2 waits for claude-1: src/a.py``."""
+    return f"{_who_waits(agent, reader)} for {reader.name(wait.holder)}: {_wanted(wait)}"
+
+
+def is_waiting(agent: str, waits: Sequence[RunningWait]) -> bool:
+    """Tell whether ``agent`` waits, itself or through a subagent."""
+    return any(agent_names.related(wait.agent, agent) for wait in waits)
+
+
+def stuck(
+    env: Mapping[str, str], waits: Sequence[RunningWait], places: Mapping[str, tuple[str, str]], reader: Reader
+) -> Iterator[Item]:
+    """Make an item for each wait behind an idle or ended session.
+
+    ``places``: the shared git dir and the root of each worktree in the view, by id.
+    """
+    if not waits:
+        return
+    running = agent_names.at_work({wait.holder for wait in waits}, env)
+    for wait in waits:
+        ends_by_itself = not wait.task or wait.task.startswith((COMMAND, LANDING))
+        if ends_by_itself or wait.worktree not in places:
+            continue
+        task = agent_tasks.of(env, wait.holder)
+        start = f"{_who_waits(wait.agent, reader)} for {_wanted(wait)}, but {texts.said(wait.holder)}"
+        if wait.holder not in running:
+            text = f"{start} has ended"
+            advice = f"Release its claim: {_release(wait, 'ended')}"
+        elif task and not task.working and not _will_wake(wait, waits):
+            text = f"{start} is idle"
+            advice = _advice_for_idle(wait, reader)
+        else:
+            continue
+        key = marks.key("wait", wait.worktree, wait.agent, wait.holder, wait.task)
+        since = max(wait.since, task.since) if task else wait.since
+        repository, root = places[wait.worktree]
+        yield Item(Kind.WAITING, key, since, repository, root, text, advice, (wait.agent, wait.holder))
+
+
+def _will_wake(wait: RunningWait, waits: Sequence[RunningWait]) -> bool:
+    """An idle holder that waits too goes on by itself, unless the waits form a cycle."""
+    reached = [wait.holder]
+    for agent in reached:
+        for other in waits:
+            if agent_names.related(other.agent, agent) and other.holder not in reached:
+                reached.append(other.holder)
+    return len(reached) > 1 and wait.agent not in reached
+
+
+def _advice_for_idle(wait: RunningWait, reader: Reader) -> str:
+    if reader.is_agent:  # it must not take the claim away
+        return ""
+    if wait.task.startswith(AUTOMATIC) and not wait.task.startswith(RESERVATION):
+        return f"Commit or undo its changes. To see them: synapse-git diff {texts.shell(wait.holder)}"
+    return f"Tell it to go on, or release its claim: {_release(wait, 'idle')}"
+
+
+def _release(wait: RunningWait, reason: str) -> str:
+    """A forced release keeps the task's checkpoint. Spec: INV-CR-3"""
+    return f"synapse-git release --force --reason {reason} -t {texts.shell(wait.task)}"
+
+
+def _who_waits(agent: str, reader: Reader) -> str:
+    name = reader.name(agent)
+    return "you wait" if name == "you" else f"{name} waits"
+
+
+def _wanted(wait: Wait) -> str:
+    return texts.few(wait.paths, 2) or "everything"
