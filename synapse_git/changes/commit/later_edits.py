@@ -31,11 +31,15 @@ def deleted(versions: Sequence[Texts]) -> Iterator[list[int]]:
                 continue  # a new line that is no edit may stand for any of the old ones
             unpaired = sorted(set(range(len(old))).difference(sources.values()))
             gone = [old[at] for at in unpaired if is_significant(old[at])]
-            is_back = added_since.issuperset(map(_without_layout, gone))
+            pasted = {at for at in unpaired if _without_layout(old[at]) in added_since}
+            is_back = len(pasted) >= len(gone)
             known = [origin for at in unpaired if (origin := old_origins[at]) is not None]
             if known and not is_back and not _is_refactored(gone, hunks, after):
+                staying = set(origins)
+                if 2 * len(pasted) > len(gone):  # the block was moved, and has lost some lines on the way
+                    staying.update(old_origins[at] for at in unpaired if at in pasted or not is_significant(old[at]))
                 # Lines between them that an earlier write has replaced go too, such as a function's first body.
-                yield sorted(set(range(known[0], known[-1] + 1)).difference(origins))
+                yield sorted(set(range(known[0], known[-1] + 1)).difference(staying))
 
 
 def rewritten(earlier: Texts, now: Texts) -> Iterator[tuple[int, list[int]]]:

@@ -11,12 +11,13 @@ from synapse_git.changes.commit.turn_results import TurnResult
 from synapse_git.changes.dividing import file_cuts
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
 from synapse_git.changes.dividing.divide import divide
+from synapse_git.changes.turns import gaps
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import EXECUTABLE, FileWork, Work, by, matches, names_of
 from synapse_git.history.lines import line_owners, line_refactorings
 from synapse_git.history.lines.line_matching import without_end
-from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writers
+from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers
 
 
 class WriterInFile(NamedTuple):
@@ -27,8 +28,9 @@ class WriterInFile(NamedTuple):
 
 
 class Request(NamedTuple):
-    """``writers``: as `by` takes them. ``force``: the reasons in `DOUBTS` and ``superseded`` tie nothing.
+    """Whose changes to commit, and in which files.
 
+    ``writers``: as `by` takes them. ``force``: the reasons in `DOUBTS` and ``superseded`` tie nothing.
     ``takes_whole_files``: a file that is one piece may go in with all that the others did to it.
     ``included``: others' changes that go in too, to try out what the commit needs.
     ``without_corrections``: a line that the person has rewritten goes in with its earlier text.
@@ -43,8 +45,9 @@ class Request(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """``parts`` may be committed only if there are no ``ties``. ``cuts``: what was checked for them.
+    """The content of a commit, and its obstacles.
 
+    ``parts`` may be committed only if there are no ``ties``. ``cuts``: what was checked for them.
     ``shortened``: the paths that go in as a turn left them, but for lines that were deleted since.
     """
 
@@ -60,7 +63,24 @@ class Plan(NamedTuple):
 
 
 def plan(work: Work, request: Request) -> Plan:
-    """Raises: CheckoutError."""
+    """Work out what a commit would contain, without changing anything. Raises: CheckoutError."""
+    planned = _divide_files(work, request)
+    if not planned.ties and isinstance(work, TurnWork) and list(request.writers) == [work.agent]:
+        return planned._replace(ties=_pasted_lines(work, request, planned.parts))
+    return planned
+
+
+def _pasted_lines(work: TurnWork, request: Request, parts: Sequence[Part]) -> list[Tie]:
+    """Lines that were cut and pasted count as the later turn's, so the commit would lack them without a word."""
+    contents = {part.file.path: part.blob.content or b"" for part in parts}
+    own = frozenset({Writer((work.agent,))})
+    ties = []
+    for move in gaps.moves_within_files(work, request.pathspecs, contents):
+        ties.append(Tie(move.path, 0, "outdated", own, move.movers, "its lines were removed and written again"))
+    return ties
+
+
+def _divide_files(work: Work, request: Request) -> Plan:
     files, chosen = work.files(), by(*request.writers)
     writers_in: dict[str, list[str]] = {}
     for writer, path in request.included:

@@ -42,7 +42,7 @@ class TurnSpan(NamedTuple):
 
 
 class TurnWork(Work):
-    """Each other turn of ``agent`` is a writer of its own, called ``turn N``. Nothing is stored.
+    """A view of the work in which each other turn of ``agent`` is a writer of its own, called ``turn N``.
 
     Line owners have no times, so a file that several turns have written is replayed from its entries.
     Raises: UsageError, for one of ``numbers`` that is not on record.
@@ -79,7 +79,10 @@ class TurnWork(Work):
         return lines
 
     def span_in(self, file: FileWork) -> TurnSpan | None:
-        """None if somebody else wrote the file between the chosen turns' writes, or has overruled those."""
+        """The file before and after the chosen turns.
+
+        None if somebody else wrote it between their writes, or has overruled those.
+        """
         recorded = self._whole.file(file.path)
         if recorded is None or not stat.S_ISREG(file.mode) or file.is_filtered or file.origin:
             return None
@@ -87,7 +90,7 @@ class TurnWork(Work):
         entries = [*dropwhile(lambda stored: self._writer(stored) != chosen, self._uncommitted_entries(file.path))]
         if not entries or self._is_overruled(recorded, entries):
             return None
-        found, writes = self._writes(file, entries)
+        found, writes = self._writes(file, entries, keeps_moves=True)
         own = [*takewhile(lambda write: write.writer == chosen, writes)]
         later = writes[len(own) :]
         if found is None or not own or any(write.writer == chosen for write in later):
@@ -193,7 +196,9 @@ class TurnWork(Work):
     def _of_turn(self, number: int) -> Writer:
         return Writer((self.agent if number in self.numbers else f"{_PREFIX}{number}",))
 
-    def _writes(self, file: FileWork, entries: Sequence[Stored]) -> tuple[Blob | None, list[Write]]:
+    def _writes(
+        self, file: FileWork, entries: Sequence[Stored], *, keeps_moves: bool = False
+    ) -> tuple[Blob | None, list[Write]]:
         """The version before ``entries``, and the writes that have led from it to the file, with Git's line ends."""
         versions = self._versions
 
@@ -211,7 +216,10 @@ class TurnWork(Work):
             entry = change.stored.entry if change.stored else Entry(at=0.0)
             undoes = frozenset(self._of_turn(number) for agent, number in entry.undone_turns if agent == self.agent)
             writes.append(Write(self._writer(change.stored), load(change.after), entry.places, undoes, entry.moved))
-        return first, writes if first is None else file_versions.without_detours(first, writes)
+        if first is None:
+            return None, writes
+        final = load(now) if keeps_moves else None
+        return first, file_versions.without_detours(first, writes, final=final)
 
     def _agrees(self, file: FileWork, lines: Sequence[Line], own: Writers) -> bool:
         """Do the turns together have the very changes that are on record as the agent's?"""

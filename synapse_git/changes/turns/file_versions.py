@@ -29,8 +29,9 @@ _MASK = b"\0"
 
 
 class Version(NamedTuple):
-    """``mode``: Git's, 0 if there was no file. ``blob``: of the history or, with ``in_git``, of the repository.
+    """A reference to one version of a file.
 
+    ``mode``: Git's, 0 if there was no file. ``blob``: of the history or, with ``in_git``, of the repository.
     ``outdated``: the content was not kept, and ``blob`` is that of an earlier one.
     """
 
@@ -43,15 +44,17 @@ class Version(NamedTuple):
 
     @classmethod
     def of_copy(cls, path: str, copy: Copy) -> Version:
+        """The version that a copy in the history holds."""
         return cls(path, git_mode(copy.mode), copy.blob if copy.mode else "", copy.size, outdated=copy.outdated)
 
     @classmethod
     def of_git(cls, path: str, entry: TreeEntry | None) -> Version:
+        """The version that an entry of a Git tree holds."""
         return cls(path, entry.mode, entry.id, in_git=True) if entry else cls(path)
 
 
 class Change(NamedTuple):
-    """``stored``: None for a change between two entries, of which the writer is not known."""
+    """A step from one version to the next. ``stored``: None between two entries, where the writer is unknown."""
 
     before: Version
     after: Version
@@ -59,11 +62,12 @@ class Change(NamedTuple):
 
     @property
     def moved(self) -> Move:
+        """How Git moved the lines, as into the stash."""
         return self.stored.entry.moved if self.stored else ""
 
 
 class FileVersions:
-    """Of one checkout. Contents are in the worktree's form. Methods may raise `CheckoutError`.
+    """Loads the versions of one checkout's files, in the worktree's form. Methods may raise `CheckoutError`.
 
     ``max_bytes``: a larger content counts as not kept.
     """
@@ -75,6 +79,7 @@ class FileVersions:
         self._loaded: dict[Version, Blob | None] = {}
 
     def change(self, stored: Stored) -> Change:
+        """The versions before and after a recorded change."""
         entry = stored.entry
         if entry.before:
             before = Version.of_copy(stored.path, entry.before)
@@ -95,7 +100,7 @@ class FileVersions:
         return Version.of_git(stored.path, TreeEntry(int(mode, 8), blob) if blob else None)
 
     def without_gaps(self, changes: Iterable[Change]) -> list[Change]:
-        """Each starts from what the previous one left. What happened in between becomes a change of its own."""
+        """Chain the changes. What happened between two of them becomes a change of its own."""
         chain: list[Change] = []
         for change in changes:
             if chain and not self.is_same(chain[-1].after, change.before):
@@ -104,6 +109,7 @@ class FileVersions:
         return chain
 
     def is_same(self, first: Version, second: Version) -> bool:
+        """Do both have the same mode and content?"""
         if (first.mode, first.blob) == (second.mode, second.blob):
             return True
         return first.in_git != second.in_git and self.load(first) == self.load(second) is not None
@@ -125,7 +131,7 @@ class FileVersions:
             waiting.difference_update(batch.values())
 
     def load(self, version: Version) -> Blob | None:
-        """None if its content was not kept."""
+        """The mode and content of a version. None if its content was not kept."""
         if version not in self._loaded:
             content = self._content(version) if version.mode else b""
             self._loaded[version] = None if content is None else Blob(version.mode, content)
@@ -180,8 +186,9 @@ class FileVersions:
 
 
 class Write(NamedTuple):
-    """``result``: None if it was not kept. ``undoes``: for an undo, whose changes it took.
+    """One writer's change of a file, for a replay.
 
+    ``result``: None if it was not kept. ``undoes``: for an undo, whose changes it took.
     ``places``, ``moved``: see `Entry`.
     """
 
@@ -192,12 +199,15 @@ class Write(NamedTuple):
     moved: Move = ""
 
 
-def without_detours(first: Blob, writes: Iterable[Write], chosen: Writers = NOBODY) -> list[Write]:
+def without_detours(
+    first: Blob, writes: Iterable[Write], chosen: Writers = NOBODY, *, final: Blob | None = None
+) -> list[Write]:
     """The writes that have led to the last content.
 
     A content that returns, as after `undo` and `recover` or a stash, is the work of those who first wrote it. But an
     agent that writes again what the person has taken out is its writer. And if one of ``chosen`` discards another
-    writer's work, both writes stay, so that its undo brings that work back.
+    writer's work, both writes stay, so that its undo brings that work back. With ``final``, the last content, a cut
+    of lines that were pasted again stays too.
     """
     leading_to: dict[Blob, list[Write]] = {first: []}
     chain: list[Write] = []
@@ -207,7 +217,8 @@ def without_detours(first: Blob, writes: Iterable[Write], chosen: Writers = NOBO
         is_stashed = write.moved == "stash" or (is_stashed and write.moved != "pop" and not _is_typed(write))
         earlier = leading_to.get(write.result) if write.result and not is_stashed else None
         is_redone = follows_person and _is_typed(write) and earlier != chain[: len(earlier or ())]
-        if earlier is None or is_redone or _discards_work(first, chain[len(earlier) :], write, chosen):
+        is_move = earlier is not None and _is_first_half_of_move(chain, write, final)
+        if earlier is None or is_redone or is_move or _discards_work(first, chain[len(earlier) :], write, chosen):
             chain = [*chain, write]
         else:
             chain = earlier
@@ -215,6 +226,18 @@ def without_detours(first: Blob, writes: Iterable[Write], chosen: Writers = NOBO
             leading_to[write.result] = chain
         follows_person = not write.writer.agents
     return chain
+
+
+def _is_first_half_of_move(chain: Sequence[Write], write: Write, final: Blob | None) -> bool:
+    """Does ``write`` cut lines that are back in ``final``? That can restore an earlier content by chance."""
+    if final is None or not chain or write.undoes or write.writer.how == "git":
+        return False
+    removed = _significant_lines(chain[-1].result) - _significant_lines(write.result)
+    return not removed.isdisjoint(_significant_lines(final))
+
+
+def _significant_lines(blob: Blob | None) -> set[bytes]:
+    return {text.strip() for text in _text_of(blob) or () if line_matching.is_significant(text)}
 
 
 def _discards_work(first: Blob, detour: Sequence[Write], write: Write, chosen: Writers) -> bool:

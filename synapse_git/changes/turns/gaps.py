@@ -1,14 +1,14 @@
-"""Find what a commit of some turns would lack, because a later change has moved it to another file or taken it out."""
+"""Find what a commit of some turns would lack, because a later change has moved it or taken it out."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.turns.chosen_turns import TurnWork
+from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
 from synapse_git.changes.work.checkout_work import FileWork, by, matches
 from synapse_git.history.lines import line_matching
@@ -30,21 +30,17 @@ class Moved(NamedTuple):
 
 
 class Gaps(NamedTuple):
-    """``gone``: the files that the turns changed, and of whose change nothing is left."""
+    """What a commit of the turns would lack. ``gone``: the files in which nothing of their change is left."""
 
     moved: list[Moved]
     gone: list[str]
 
 
 def find(work: TurnWork, pathspecs: Collection[str]) -> Gaps:
-    """Raises: CheckoutError."""
-    by_path: dict[str, list[Stored]] = {}
-    for stored in work.chosen_entries():
-        if matches(stored.path, pathspecs) and not stored.entry.ignored and not work.is_hidden(stored.path):
-            by_path.setdefault(stored.path, []).append(stored)
+    """Find the turns' changes that have left their files. Raises: CheckoutError."""
     search = _Search(work)
     gaps = Gaps([], [])
-    for path, entries in sorted(by_path.items()):
+    for path, entries in sorted(_entries_by_path(work, pathspecs).items()):
         (newest,) = work.store.latest_entries_of(work.worktree, path, limit=1)
         if newest.id == entries[-1].id:
             continue
@@ -53,6 +49,27 @@ def find(work: TurnWork, pathspecs: Collection[str]) -> Gaps:
         if not moves and not newest.entry.undone and search.is_gone(entries):
             gaps.gone.append(path)
     return gaps
+
+
+def moves_within_files(work: TurnWork, pathspecs: Collection[str], planned: Mapping[str, bytes]) -> list[Moved]:
+    """Find the turns' lines that the ``planned`` contents lack, because another turn has cut and pasted them.
+
+    Raises: CheckoutError.
+    """
+    search = _Search(work)
+    moves = []
+    for path, entries in sorted(_entries_by_path(work, pathspecs).items()):
+        if movers := search.pasting_turns(entries, planned.get(path, b"")):
+            moves.append(Moved(path, path, movers))
+    return moves
+
+
+def _entries_by_path(work: TurnWork, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
+    by_path: dict[str, list[Stored]] = {}
+    for stored in work.chosen_entries():
+        if matches(stored.path, pathspecs) and not stored.entry.ignored and not work.is_hidden(stored.path):
+            by_path.setdefault(stored.path, []).append(stored)
+    return by_path
 
 
 class _Search:
@@ -79,6 +96,19 @@ class _Search:
             elif adders := _adders(file, missing):
                 yield Moved(path, file.path, frozenset(one for one in adders if not self._chosen(one)))
 
+    def pasting_turns(self, entries: Sequence[Stored], planned: bytes) -> Writers:
+        """The later turns that now own their lines in the same file, where neither ``planned`` nor HEAD has those."""
+        work, last = self._work, entries[-1]
+        file = work.file(last.path)
+        if file is None or not file.others(self._chosen):
+            return NOBODY
+        # What is typed again after an undo is new work.
+        if any(stored.entry.undone for stored in work.store.entries_from(work.worktree, last.path, last.id)):
+            return NOBODY
+        missing = set(self._added_lines(entries)).difference(self._code(self._committed(last.path)))
+        missing.difference_update(map(fingerprint, line_matching.split(planned)))
+        return frozenset(adder for adder in _adders(file, missing) if turn_number(adder.name) > min(work.numbers))
+
     def is_gone(self, entries: Sequence[Stored]) -> bool:
         """Is their change neither in the file nor committed?"""
         path, versions = entries[0].path, self._versions
@@ -92,15 +122,18 @@ class _Search:
     def _missing_lines(self, entries: Sequence[Stored]) -> set[bytes]:
         """The fingerprints of the lines that they added, and that neither the file nor HEAD's version has as often."""
         path = entries[0].path
-        changes = [*map(self._versions.change, entries)]
-        added = Counter[bytes]()
-        for change in changes:
-            added.update(self._code(change.after))
-            added.subtract(self._code(change.before))
         present = self._code(self._committed(path))
         if file := self._work.file(path):
             present |= self._code(Version.of_copy(path, file.state.copy))
-        return set(added & (self._code(changes[-1].after) - present))
+        left = self._code(self._versions.change(entries[-1]).after)
+        return set(self._added_lines(entries) & (left - present))
+
+    def _added_lines(self, entries: Sequence[Stored]) -> Counter[bytes]:
+        added = Counter[bytes]()
+        for change in map(self._versions.change, entries):
+            added.update(self._code(change.after))
+            added.subtract(self._code(change.before))
+        return +added
 
     def _committed(self, path: str) -> Version:
         return Version.of_git(path, self._work.tree.objects.entry(self._head, path))
