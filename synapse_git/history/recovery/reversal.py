@@ -16,7 +16,7 @@ from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recovery import env_files, lost_lines
 from synapse_git.history.recovery.later_names import LaterNames
-from synapse_git.history.storage import replacing, selection
+from synapse_git.history.storage import replacing, selection, templates
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import Snapshot
 from synapse_git.history.storage.store import Store
@@ -29,7 +29,7 @@ _MAX_EARLIER_VERSIONS = 20
 
 
 class Reversals:
-    """``objects``: None if the repository is gone. Nothing is written here."""
+    """Computes the reversal of losses, and writes nothing. ``objects``: None if the repository is gone."""
 
     def __init__(self, store: Store, objects: GitObjects | None) -> None:
         self._store = store
@@ -45,7 +45,7 @@ class Reversals:
         return lost._replace(path=path) if path else lost
 
     def similar_files(self, lost: Version) -> list[str]:
-        """See `LaterNames.similar`. Raises: CheckoutError."""
+        """The files that ``lost`` may have been renamed to. Raises: CheckoutError."""
         return self._later_names.similar(lost) if self._later_names else []
 
     def of(self, lost: Version) -> Version | None:
@@ -141,12 +141,26 @@ class Reversals:
                 yield self._store.blobs.get(copy.blob) or b""
 
     def _is_template(self, lost: Version, now: bytes) -> bool:
-        """Is the ignored file a copy of a committed one beside it, as after ``cp .env.example .env``?"""
+        """Is the ignored file a copy of a template beside it, as after ``cp .env.example .env``?"""
         directory, _, name = lost.path.rpartition("/")
         if not (self._objects and lost.stored and lost.stored.entry.ignored):
             return False
         siblings = self._objects.directory(refs.head(checkout.at(lost.root)), directory)
-        return name not in siblings and any(has_content(sibling, now) for sibling in siblings.values())
+        if name in siblings:
+            return False
+        if any(has_content(sibling, now) for sibling in siblings.values()):
+            return True
+        # After a later edit, an equal file may be a backup of that edit.
+        if not (selection.is_settings(lost.path) and lost.is_as_left()):
+            return False
+        sources = templates.identical_siblings(lost.root, lost.path, now)
+        blob = blob_id(now)
+        for path in templates.siblings(lost.root, lost.path):
+            if self._store.had_content(lost.stored.worktree, path, blob):
+                sources.add(path)
+        # An ignored file has real values, such as those of another server.
+        tree = WorkingTree(lost.root, checkout.at(lost.root), self._objects)
+        return bool(sources - tree.ignored(sources))
 
 
 def _holds_nothing_new(lost: Version, standing: Snapshot, now: bytes | None) -> bool:

@@ -1,0 +1,29 @@
+"""Find the file that a settings file was copied from, as by ``cp .env.example .env``."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from synapse_git.base import files
+
+
+def siblings(root: str, path: str) -> list[str]:
+    """The paths of the other entries in the directory of ``path``. Empty if it cannot be read."""
+    directory, own_name = os.path.split(path)
+    try:
+        names = os.listdir(os.path.join(root, directory))
+    except OSError:
+        return []
+    return [os.path.join(directory, name) for name in names if name != own_name]
+
+
+def identical_siblings(root: str, path: str, content: bytes) -> set[str]:
+    """The paths of the files beside ``path`` that have this content now."""
+    identical = set()
+    for sibling in siblings(root, path):
+        full = os.path.join(root, sibling)
+        with suppress(OSError):
+            if os.lstat(full).st_size == len(content) and files.read(full, len(content)) == content:
+                identical.add(sibling)
+    return identical
