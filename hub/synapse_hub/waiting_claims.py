@@ -30,14 +30,13 @@ class Patience(msgspec.Struct, frozen=True):
 
 
 class Waiter(msgspec.Struct, frozen=True):
-    """``owners``: whom it waits for; ``tasks``: what has to end; ``since``: when it first had to wait."""
+    """A refused claim that waits. ``owners``: whom it waits for; ``tasks``: what has to end."""
 
     agent: str
     patience: Patience
     refusal: Refusal
     owners: frozenset[str]
     tasks: frozenset[TaskKey]
-    since: float
 
 
 T = TypeVar("T", bound=Hashable)
@@ -55,11 +54,8 @@ class WaitingRoom(Generic[T]):
     def __contains__(self, one: T) -> bool:
         return one in self._waiters
 
-    def waiters(self) -> list[Waiter]:
-        """A snapshot, from any thread."""
-        return list(self._waiters.copy().values())
-
     def next_at(self) -> float | None:
+        """When the first wait times out."""
         return min((waiter.patience.until for waiter in self._waiters.values()), default=None)
 
     def admit(self, one: T, agent: str, patience: Patience, refusal: Refusal, now: float) -> Refusal | None:
@@ -78,8 +74,7 @@ class WaitingRoom(Generic[T]):
         if len(self._waiters) >= MAX_WAITERS and one not in self._waiters:
             return Refusal("QUOTA_EXCEEDED", f"{MAX_WAITERS} claims wait already", "Try again later")
         tasks = frozenset(conflict.claim.key for conflict in refusal.conflicts)
-        since = self._waiters[one].since if one in self._waiters else now
-        self._waiters[one] = Waiter(agent, patience, refusal, owners, tasks, since)
+        self._waiters[one] = Waiter(agent, patience, refusal, owners, tasks)
         return None
 
     def _reaches(self, owners: Iterable[str], agent: str) -> bool:
@@ -93,12 +88,15 @@ class WaitingRoom(Generic[T]):
         return bool(pending)
 
     def leave(self, one: T) -> None:
+        """End a wait, if there is one."""
         self._waiters.pop(one, None)
 
     def waiting_for(self, tasks: Collection[TaskKey]) -> list[T]:
+        """The requests that wait for any of ``tasks``, in order of arrival."""
         return [one for one, waiter in self._waiters.items() if not waiter.tasks.isdisjoint(tasks)]
 
     def tasks(self) -> set[TaskKey]:
+        """All tasks that somebody waits for."""
         return {task for waiter in self._waiters.values() for task in waiter.tasks}
 
     def ended(self, now: float) -> list[tuple[T, Refusal]]:
@@ -111,16 +109,18 @@ class WaitingRoom(Generic[T]):
 
 
 class DueLeases:
-    """One entry for each grant, told from later ones by its epoch; an extension is found when the entry comes up."""
+    """A queue of leases by expiry, with one entry for each epoch. An extension is found when its entry comes up."""
 
     def __init__(self, state: State) -> None:
         self._heap = [(claim.lease_expires_at, claim.epoch, key) for key, claim in state.claims.items()]
         heapq.heapify(self._heap)
 
     def next_at(self) -> float | None:
+        """When the first lease may expire."""
         return self._heap[0][0] if self._heap else None
 
     def follow(self, events: Iterable[Event]) -> None:
+        """Queue the leases that these events begin or shorten."""
         for event in events:
             if isinstance(event, ClaimGranted | TaskHandedOff):
                 heapq.heappush(self._heap, (event.claim.lease_expires_at, event.claim.epoch, event.claim.key))

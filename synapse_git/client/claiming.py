@@ -25,8 +25,11 @@ Say = Callable[[str], None]
 RESERVATION = f"{AUTOMATIC}reserved:"
 """How the task of ``claim --for-edit`` begins. It ends like the claim of an edit."""
 
-# Refusals that end when somebody else is done.
-_PASSING = ("SCOPE_CONFLICT", "LEASE_LIVE")
+HELD_BY_ANOTHER = ("SCOPE_CONFLICT", "LEASE_LIVE")
+"""The refusals that end when somebody else is done."""
+
+# What a waiter may be answered while the hub that grants restarts or fails over.
+_OUTAGES = ("OWNER_UNREACHABLE", "JOURNAL_UNAVAILABLE", "EXPIRED")
 _PAUSE_S = 0.3
 # This machine's hub sees when a command has ended. A team's owner does not, so its lease is short.
 _TTL_S, _TEAM_TTL_S = 7 * 86_400.0, 600.0
@@ -75,18 +78,16 @@ def take(caller: Caller, body: dict[str, object], wait: float, say: Say, *, type
 def _ask(caller: Caller, route: str, body: dict[str, object], wait: float, say: Say) -> Answer:
     """Ask for the claim, and go on until it is granted or the time is over.
 
-    A hub that is restarted forgets who waits, and none lets anybody wait for ever: then it is asked again.
+    A hub or team's owner that restarts forgets its waiters, and none keeps one for over an hour. So this retries.
     """
     try:
         return caller.command(route, body)
     except Refused as refused:
-        if not wait or refused.reason not in _PASSING:
+        # Without a time limit, an owner that is gone for good would hang the command.
+        awaits_owner = refused.reason == "OWNER_UNREACHABLE" and wait < float("inf")
+        if not wait or not (refused.reason in HELD_BY_ANOTHER or awaits_owner):
             raise
-        holders = sorted({one["owner"] for one in refused.problem.get("conflicts", [])})
-        ahead = refused.problem.get("waiting", 0)
-    limit = f"up to {texts.span(wait)} " if wait < float("inf") else ""
-    place = f", as number {ahead + 1} in the queue" if ahead else ""
-    say(f"waiting {limit}for {', '.join(holders)}{place} … (Ctrl-C to cancel)")
+        say(_waiting_line(refused.problem, wait))
     until, failures = time.monotonic() + wait, 0
     while True:
         began = time.monotonic()
@@ -99,9 +100,19 @@ def _ask(caller: Caller, route: str, body: dict[str, object], wait: float, say: 
             if left < _PAUSE_S or failures > 1:
                 raise
         except Refused as refused:
-            if refused.reason not in _PASSING or until - time.monotonic() < _PAUSE_S:
+            if refused.reason not in (*HELD_BY_ANOTHER, *_OUTAGES) or until - time.monotonic() < _PAUSE_S:
                 raise
         time.sleep(_PAUSE_S)
+
+
+def _waiting_line(problem: Mapping[str, Any], wait: float) -> str:
+    holders = sorted({conflict["owner"] for conflict in problem.get("conflicts", [])})
+    whom = ", ".join(holders) or "the team's owner, which cannot be reached"
+    if ahead := problem.get("waiting", 0):
+        whom += f", as number {ahead + 1} in the queue"
+    if wait < float("inf"):
+        return f"waiting up to {texts.span(wait)} for {whom} … (Ctrl-C to cancel)"
+    return f"waiting for {whom} … (Ctrl-C to cancel)"
 
 
 def machine_namespace(here: Checkout) -> str:

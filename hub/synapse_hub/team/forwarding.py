@@ -11,7 +11,7 @@ from weakref import WeakValueDictionary
 
 import msgspec
 
-from synapse_git.base import repo_paths, unchecked_changes
+from synapse_git.base import deadlines, repo_paths, unchecked_changes
 from synapse_git.base.constants import (
     IN_FLIGHT_SECONDS,
     MAX_BODY_BYTES,
@@ -38,6 +38,7 @@ _UNDECIDED = ("JOURNAL_UNAVAILABLE", "NOT_AUTHORISED")
 # How a hub refuses what is asked in a namespace that it has transferred, or is transferring.
 _MAYBE_MOVED = ("NOT_AUTHORISED", "OWNER_UNREACHABLE", "UNGOVERNED")
 _DIGITS = 18
+_MAX_OVERTAKEN = 5
 
 
 class ForwardedRequest(msgspec.Struct, frozen=True):
@@ -55,11 +56,15 @@ class ForwardedRequest(msgspec.Struct, frozen=True):
 
     @property
     def task(self) -> TaskKey:
+        """The namespace and id of the command's task."""
         return (self.command.namespace, self.command.task_id)
 
 
 class Forwarder:
-    """On the event loop only. ``follow``: given a namespace and its owner so far, finds out its present owner."""
+    """Sends commands and questions to the owners of namespaces. On the event loop only.
+
+    ``follow``: given a namespace and its owner so far, finds out its present owner.
+    """
 
     def __init__(
         self,
@@ -74,7 +79,7 @@ class Forwarder:
         self._team = team
         self._leases = leases
         self._now = moment
-        # One request for each task at a time, so that answers come in the order in which the owner decided.
+        # One request for each task at a time, so that they reach the owner in order. Waiting claims are exempt.
         self._turns = WeakValueDictionary[TaskKey, asyncio.Lock]()
         self._last_order = 0
         self._heartbeats: dict[str, asyncio.Task[Any]] = {}
@@ -99,27 +104,53 @@ class Forwarder:
         return "" if present in (owner, self._team.id) else present
 
     async def _forward(self, owner: str, request: ForwardedRequest) -> Reply | Refusal:
-        leases, task = self._leases.of(owner), request.task
+        leases = self._leases.of(owner)
         if leases.waiting() >= MAX_FORWARDS_IN_FLIGHT:
             return Refusal("QUOTA_EXCEEDED", f"{leases.waiting()} requests wait for {owner}", "Try again later")
+        if request.wait_s:
+            return await self._send_waiting(owner, request)
+        async with self._lock_of(request.task):
+            return await self._send(owner, request)
+
+    def _lock_of(self, task: TaskKey) -> asyncio.Lock:
+        return self._turns.setdefault(task, asyncio.Lock())
+
+    async def _send_waiting(self, owner: str, request: ForwardedRequest) -> Reply | Refusal:
+        """Send a claim that may wait. It does not keep the task's lock, which the holder needs for its release."""
+        for _ in range(_MAX_OVERTAKEN):
+            async with self._lock_of(request.task):
+                pass  # earlier requests have their answers, so this one overtakes none
+            reply = await self._send(owner, request)
+            if reply.reason != "EXPIRED":  # else a later request has overtaken it: see `RequestOrder`
+                break
+        return reply
+
+    async def _send(self, owner: str, request: ForwardedRequest) -> Reply | Refusal:
+        """Send a command, and update the cached lease from its answer."""
+        leases, task = self._leases.of(owner), request.task
         key = request.key or secrets.token_hex(16)
         deadline_s = OWNER_DEADLINE_SECONDS + request.wait_s
-        async with self._turns.setdefault(task, asyncio.Lock()):
-            first = leases.begin(task, key, self._now(), deadline_s)
-            headers = {**JSON, "idempotency-key": key, "synapse-principal": request.principal} | self._order()
-            sent = self._now()
-            try:
-                reply = await self._post(owner, f"/v2/{request.verb}", headers, request.body, deadline_s)
-            except Unreachable as error:
-                if first and not error.sent:
-                    leases.settle(task, key)
-                return error.refusal(owner)
-            # A grant is final. A refusal is final only if no retry of the request can still reach the owner.
-            if not reply.reason or (first and reply.alone and reply.reason not in _UNDECIDED):
-                if not reply.reason or reply.reason == "NOT_HELD":
-                    clock = OwnerClock(sent, reply.document["now"])
-                    leases.answer(task, self._granted(request.command, reply), reply.document["seq"], clock)
+        waiter = request.command.agent if request.wait_s else ""
+        first = leases.begin(task, key, self._now(), deadline_s, waiter)
+        headers = {**JSON, "idempotency-key": key, "synapse-principal": request.principal} | self._order()
+        sent = self._now()
+        try:
+            reply = await self._post(owner, f"/v2/{request.verb}", headers, request.body, deadline_s)
+        except Unreachable as error:
+            if first and not error.sent:
                 leases.settle(task, key)
+            return error.refusal(owner)
+        except asyncio.CancelledError:
+            # The client has gone. The connection is reset, which ends its wait at the owner.
+            if first:
+                leases.begin(task, key, self._now(), OWNER_DEADLINE_SECONDS, waiter)
+            raise
+        # A grant is final. A refusal is final only if no retry of the request can still reach the owner.
+        if not reply.reason or (first and reply.alone and reply.reason not in _UNDECIDED):
+            if not reply.reason or reply.reason == "NOT_HELD":
+                clock = OwnerClock(sent, reply.document["now"])
+                leases.answer(task, self._granted(request.command, reply), reply.document["seq"], clock)
+            leases.settle(task, key)
         return self._explained(reply, owner, request)
 
     def _granted(self, command: TaskCommand, reply: Reply) -> Claim | None:
@@ -152,11 +183,12 @@ class Forwarder:
         ``wishes``: headers that say what else is wanted.
         """
         headers = _question_headers(question, principal) | wishes
+        deadline_s = OWNER_VERDICT_DEADLINE_SECONDS * deadlines.FACTOR
         replies: list[Reply] = []
         sent = self._now()
         try:
             for part in _parts(paths):
-                reply = await self._post(owner, "/v2/guard", headers, part, OWNER_VERDICT_DEADLINE_SECONDS)
+                reply = await self._post(owner, "/v2/guard", headers, part, deadline_s)
                 if successor := await self._successor(owner, question.namespace, reply):
                     return await self.verdict(successor, question, paths, principal, wishes)
                 if reply.reason or reply.document.get("verdict") not in ("allow", "warn"):
@@ -268,7 +300,7 @@ class RequestOrder:
         self._latest: dict[tuple[str, TaskKey], tuple[int, float]] = {}
 
     def check(self, hub: str, task: TaskKey, order: str, now: float) -> Refusal | None:
-        """``order``: a number that rises with each request of ``hub``."""
+        """Refuse a request that was overtaken. ``order``: a number that rises with each request of ``hub``."""
         if not (order.isascii() and order.isdigit() and len(order) <= _DIGITS):
             return None
         while self._latest and next(iter(self._latest.values()))[1] <= now - IN_FLIGHT_SECONDS:
@@ -292,7 +324,10 @@ _PASSING = (
 
 
 class Reports:
-    """On the event loop only. What is not sent yet is in the journal, and tried again whenever its owner is heard."""
+    """Tells owners of changes that went in against claims, or unchecked. On the event loop only.
+
+    What is not sent yet is in the journal, and tried again whenever its owner is heard.
+    """
 
     def __init__(self, hub: Hub, team: Membership, transact: Transact, forwarder: Forwarder) -> None:
         self._hub = hub

@@ -33,6 +33,7 @@ class Moment(msgspec.Struct, frozen=True):
     wall: float
 
     def after(self, seconds: float) -> Moment:
+        """The moment so many seconds later."""
         return Moment(self.lease + seconds, self.wall + seconds)
 
     def since(self, other: Moment) -> float:
@@ -68,7 +69,7 @@ def claim_of(document: dict[str, Any]) -> Claim:
 
 
 class CachedClaim(msgspec.Struct, frozen=True, gc=False):
-    """``claim``: None where the task is free. ``host``: the hub whose agent holds it.
+    """The cache's entry for a task. ``claim``: None if it is free. ``host``: the hub whose agent holds it.
 
     ``seq``, ``at``: at which event of the owner and when that was so, where an answer said it and not the feed.
     """
@@ -92,6 +93,7 @@ class ClaimIndex:
         self._beneath = Counter[tuple[TreeKey, str]]()
 
     def put(self, cached: CachedClaim) -> None:
+        """Add or replace a task's entry, unless the cache is full."""
         key, claim = cached.key, cached.claim
         known = self.by_task.get(key)
         if known is None and len(self.by_task) >= MAX_CACHED_CLAIMS:
@@ -126,6 +128,7 @@ class ClaimIndex:
         return any(place in self._beneath for place in places)
 
     def drop(self, key: TaskKey) -> None:
+        """Forget a task."""
         if key in self.by_task:
             self.put(CachedClaim(key))
             del self.by_task[key]
@@ -145,6 +148,13 @@ def _places(claim: Claim | None) -> list[tuple[TreeKey, str]]:
     return [(claim.tree, path) for path in claim.scope()] if claim else []
 
 
+class _Unanswered(msgspec.Struct, frozen=True):
+    """A command that may reach the owner ``until`` then. ``waiter``: its agent, if it is a claim that waits."""
+
+    until: Moment
+    waiter: str
+
+
 class OwnerClaims:
     """What one owner said is claimed. ``me``: this hub's name in its team; ``started``: when this process did."""
 
@@ -157,8 +167,8 @@ class OwnerClaims:
         self._told_at: Moment | None = None
         # Tasks that are free by an answer of which the feed has not told yet.
         self._freed: set[TaskKey] = set()
-        # Commands without an answer, by task: key → when they cannot reach the owner any more.
-        self._open: dict[TaskKey, dict[str, Moment]] = {}
+        # Commands without an answer, by task and idempotency key.
+        self._open: dict[TaskKey, dict[str, _Unanswered]] = {}
         self._was_dismissed = False
         self.hub_id = ""
 
@@ -167,14 +177,15 @@ class OwnerClaims:
 
     # ---- commands that are sent to the owner ----
 
-    def begin(self, task: TaskKey, key: str, now: Moment, patience_s: float) -> bool:
+    def begin(self, task: TaskKey, key: str, now: Moment, patience_s: float, waiter: str = "") -> bool:
         """A command is about to be sent, and again for up to ``patience_s``. Its task covers nothing until `settle`.
 
+        ``waiter``: the agent of a claim that waits. That cannot change another holder's lease, which still counts.
         False where the same command was sent before and may still arrive.
         """
         keys = self._open.setdefault(task, {})
         first = key not in keys
-        keys[key] = now.after(patience_s + IN_FLIGHT_SECONDS)
+        keys[key] = _Unanswered(now.after(patience_s + IN_FLIGHT_SECONDS), waiter)
         return first
 
     def settle(self, task: TaskKey, key: str) -> None:
@@ -229,7 +240,7 @@ class OwnerClaims:
                 if known and not known.claim:
                     self._index.drop(task)
         for task, keys in list(self._open.items()):
-            for key in [key for key, until in keys.items() if at.since(until) >= 0]:
+            for key in [key for key, command in keys.items() if at.since(command.until) >= 0]:
                 self.settle(task, key)
         return [claim for claim in self._index.own.values() if claim.revoked]
 
@@ -288,7 +299,10 @@ class OwnerClaims:
     def counts(self, task: TaskKey, now: Moment) -> bool:
         """Does the claim of this hub's agent on ``task`` count without another question?"""
         cached, claim = self._index.by_task.get(task), self._index.own.get(task)
-        if cached is None or claim is None or claim.revoked or task in self._open:
+        if cached is None or claim is None or claim.revoked:
+            return False
+        unanswered = list(self._open.get(task, {}).values())
+        if any(command.waiter in ("", claim.owner) for command in unanswered):
             return False
         told_at = self._told_at if cached.seq <= self._seq else cached.at
         if told_at is None or told_at.since(self._trusted_from) < 0:
@@ -306,6 +320,7 @@ class LeaseCache:
         self._owners: dict[str, OwnerClaims] = {}
 
     def of(self, owner: str) -> OwnerClaims:
+        """The cache for one owner, made at first use."""
         if owner not in self._owners:
             asked_before = owner in (self._team.peers_at_start or ())
             started = self._started if asked_before else Moment(0.0, 0.0)

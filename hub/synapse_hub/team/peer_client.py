@@ -34,6 +34,14 @@ _CLOCKS_APART_S = 1.05
 _TURN_S = 0.1
 # A connection that is closed is reset: a request that was given up must not arrive later.
 _RESET = (socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+# A waiting claim is silent for up to an hour. Without probes, it would not notice that the owner's machine rebooted.
+_IDLE_OPTION = getattr(socket, "TCP_KEEPIDLE", 0x10)  # macOS calls it TCP_KEEPALIVE
+_PROBE_S = 10
+_KEEPALIVE = (
+    (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
+    (socket.IPPROTO_TCP, _IDLE_OPTION, _PROBE_S),
+    (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, _PROBE_S),
+)
 JSON = {"content-type": "application/json"}
 # The header in which hubs state their release, in responses and in the request for a feed.
 VERSION = "synapse-hub-version"
@@ -52,7 +60,7 @@ class Unreachable(Exception):
         self.sent = sent
 
     def refusal(self, peer: str) -> Refusal:
-        """For whoever waits for the answer of ``peer``."""
+        """The refusal for whoever waits for the answer of ``peer``."""
         more = ". It may have been done all the same" if self.sent else ""
         return Refusal(
             "OWNER_UNREACHABLE",
@@ -83,7 +91,7 @@ class Reply(msgspec.Struct, frozen=True):
 
 
 class PeerClient:
-    """To the hub called ``name``."""
+    """Sends signed requests to the hub called ``name``."""
 
     def __init__(
         self,
@@ -109,7 +117,7 @@ class PeerClient:
             self._transport = transport or httpx.AsyncHTTPTransport(
                 verify=client_context(peer.certificate),
                 limits=httpx.Limits(max_connections=None, keepalive_expiry=OWNER_DEADLINE_SECONDS),
-                socket_options=[_RESET],
+                socket_options=[_RESET, *_KEEPALIVE],
             )
         except (ValueError, ssl.SSLError) as error:
             raise Unreachable(f"hub.toml holds no valid address of it: {error}") from error
@@ -186,7 +194,7 @@ class PeerClient:
 
 
 def client_context(certificate: str) -> ssl.SSLContext:
-    """For connections to the one server that has this certificate (base64 of DER), whatever its address.
+    """TLS settings for the one server that has this certificate (base64 of DER), whatever its address.
 
     Raises:
         ValueError, ssl.SSLError: it is no certificate.
@@ -200,7 +208,7 @@ def client_context(certificate: str) -> ssl.SSLContext:
 
 @contextmanager
 def connection_errors(url: str) -> Iterator[None]:
-    """Raises: Unreachable, for errors of httpx in a block that talks to ``url``."""
+    """Turn the errors of httpx into `Unreachable`, in a block that talks to ``url``."""
     import httpx
 
     try:
