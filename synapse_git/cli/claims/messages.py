@@ -16,7 +16,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, repo_paths, texts
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.errors import UsageError
-from synapse_git.cli.common import legacy, output, path_display
+from synapse_git.cli.common import idle_recipients, legacy, output, path_display
 from synapse_git.cli.common.command import Group, command, complete_tasks, duration, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.log import command as log
@@ -82,6 +82,7 @@ def send(
     context.answer(reply.body, summary)
     if to and not context.json:
         output.warn_unknown(reply.headers, to)
+        idle_recipients.mention(context, str(body["to"]))
 
 
 def _at_work(context: Context) -> set[str]:
