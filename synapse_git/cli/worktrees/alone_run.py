@@ -29,7 +29,7 @@ _INTERRUPTED = 130
 
 
 def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored: git.Question, *, clean: bool) -> int:
-    """Returns the command's exit status. ``ignored``: `ignored_files.start_listing` of the checkout."""
+    """Run a command in the private copy, and return its exit status. ``ignored``: `ignored_files.start_listing`."""
     here = context.checkout
     root = os.path.realpath(here.root)
     with ExitStack() as stack:
@@ -49,7 +49,8 @@ def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored:
             with progress_line.shown(context.env) as progress:
                 copy = PrivateCopy(folder, root, context.env, progress)
                 with copy.refreshing([layer.content for layer in layers], ignored):
-                    notes = [*_notes(context, work, layers, names)]
+                    lacking = [*_lacking(context, layers, names)]
+                    notes = [*_notes(context, work, layers, names), *lacking]
             prepared = launch.prepare(copy, words, context.directory, context.env)
             notes += [*copy.warnings, *prepared.warnings]
         for note in notes:
@@ -67,6 +68,8 @@ def run(context: Context, words: Sequence[str], writers: Sequence[str], ignored:
             f"note: the command changed {output.listed(changed)} in the private copy only. These changes stay in "
             f"{repo_paths.show(copy.root)} until the next run, and your checkout does not have them"
         )
+    if lacking and status not in (0, _INTERRUPTED):  # again, since agents read only the tail of a test run
+        output.message(f"note: the command may have failed because {lacking[0]}")
     if context.json:
         document = {"status": status, "writers": names, "copy": repo_paths.to_wire(copy.root), "notes": notes}
         output.structure(document | {"changed": repo_paths.paths_to_wire(changed)})
@@ -92,6 +95,11 @@ def _notes(context: Context, work: Work, layers: Sequence[Layer], names: Sequenc
                 path = repo_paths.show(layer.content.prefix + part.file.path)
                 whose = work_access.all_called(context, names_of(others))
                 yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
+
+
+def _lacking(context: Context, layers: Sequence[Layer], names: Sequence[str]) -> Iterator[str]:
+    """Where the changes in the copy build on others that it lacks. Raises: CheckoutError."""
+    for layer in layers:
         for tie in commit_plan.missing(layer.work, names):
             whose = work_access.all_called(context, names_of(tie.left_out))
             both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *names_of(tie.left_out)))
