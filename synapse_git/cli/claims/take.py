@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import os
-import signal
-import sys
 import time
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any
 
 import click
 
+from synapse_git.agents import agent_names, background_waits, ended_holders
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, AUTOMATIC_TTL_SECONDS, COMMAND, MAX_SLOTS, NAMES_TREE
-from synapse_git.base.errors import EXIT_REFUSED, UsageError
+from synapse_git.base.errors import EXIT_REFUSED, Refused, UsageError
 from synapse_git.cli.common import output, path_display, patterns, worktree_setup
 from synapse_git.cli.common.command import command, complete_files, duration, path, task_option, text
 from synapse_git.cli.common.context import Context
@@ -22,8 +20,6 @@ from synapse_git.cli.common.output import Claim
 from synapse_git.client import claiming, hub_client
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-
-_CHECK_AGAIN_S = 1.0
 
 
 @command()
@@ -54,9 +50,9 @@ def claim(
 ) -> None:
     """Claim files or directories before you edit them.
 
-    Nobody else can commit changes to them until you release them or the claim expires. Several paths are claimed
-    together or not at all. The task is a name for your work; one is generated if you give none. Claiming the same
-    paths again renews the claim.
+    Until you release them or the claim expires, others' commits of them are refused, and so are the edits of other
+    agents with hooks. Several paths are claimed together or not at all. The task is a name for your work; one is
+    generated if you give none. Claiming the same paths again renews the claim.
 
     \b
       synapse-git claim src/api                                  # a directory, and all that is in it
@@ -95,10 +91,17 @@ def claim(
             "paths": [*map(repo_paths.to_wire, wanted)],
         }
     body |= {name: value for name, value in (("ttl_s", ttl), ("note", note)) if value is not None}
-    reply = claiming.take(context, body, wait or 0.0, output.message, typed_in=typed_in)
+    reserves_later = for_edit and bool(wait) and not ended_holders.has_ended(context.hub, agent)
+    try:
+        reply = claiming.take(context, body, wait or 0.0, output.message, typed_in=typed_in)
+    except Refused as refused:
+        _advise_waiter(context, refused, was_reserving=reserves_later)
+        raise
     granted = reply.document
     if for_edit:
         context.answer(reply.body, f"reserved {output.paths(granted)} for {granted['owner']} until it is committed")
+        if reserves_later:
+            _after_reservation(context, granted)
         return
     context.answer(
         reply.body,
@@ -109,6 +112,51 @@ def claim(
     if not context.json and not name:
         for remark in (*_consequences(context, granted), *_doubts(context, here, wanted)):
             output.message(f"note: {remark}")
+
+
+def _advise_waiter(context: Context, refused: Refused, *, was_reserving: bool) -> None:
+    """Reword the fix of a refused claim for an agent that has waited in the background, or could."""
+    problem = refused.problem
+    if refused.reason not in claiming.HELD_BY_ANOTHER or ended_holders.advice(context.hub, problem):
+        return
+    if was_reserving:
+        problem["fix"] = "The wait is over, and nothing was reserved. Try your edit again: a refusal says what to do"
+    elif background_waits.is_woken(context.hub, context.agent):
+        command = _repeated_with_wait(context)
+        problem["fix"] = f"Nothing was claimed. {background_waits.advice(command)}"
+
+
+def _repeated_with_wait(context: Context) -> str:
+    """The running `claim` as a command that waits long, from any directory."""
+    given = click.get_current_context().params
+    words = ["--agent", context.agent, "-C", context.directory]
+    for option, value in given.items():
+        if option in ("paths", "wait") or not value:
+            continue
+        words.append("--" + option.replace("_", "-"))
+        if value is not True:
+            words.append(str(value))
+    typed = [*map(texts.shell, words), *map(texts.shell_path, given["paths"])]
+    return f"synapse-git claim {background_waits.WAIT} {' '.join(typed)}"
+
+
+def _after_reservation(context: Context, granted: Claim) -> None:
+    """Send the agent back to its work. If its session has ended during the wait, give the files back."""
+    if not ended_holders.has_ended(context.hub, context.agent):
+        _remind(context, output.paths(granted))
+        return
+    task = {"agent": context.agent, "namespace": granted["namespace"], "task_id": granted["task_id"]}
+    context.command("/v2/release", task)
+    output.message(f"released again, since the session {texts.said(context.agent)} has ended")
+
+
+def _remind(context: Context, files: str) -> None:
+    """The last line of a wait. Its reader may have lost the refusal from its context."""
+    if not context.json:
+        output.message(
+            f"Your wait for {files} is over. You waited because somebody else's work there blocked your edit or "
+            "commit. Read it again, since it may have changed. Then retry what was refused, and finish your task."
+        )
 
 
 def _located(context: Context, verb: str, paths: Sequence[str]) -> list[str]:
@@ -178,16 +226,20 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
     wanted = guard_settings.of(here).unclaimed
     namespace, tree = here.namespace(), here.tree()
     verdict: dict[str, Any] = {"verdict": "allow", "conflicts": [], "unclaimed": [*map(repo_paths.to_wire, located)]}
-    until, remark = time.monotonic() + (wait or 0.0), ""
-    if wait:
+    remark = ""
+
+    def judge(waits_for: Sequence[str] | None) -> dict[str, Any]:
+        hub, agent = context.hub, context.agent
+        return hub_client.judge(hub, agent, namespace, tree, located, unclaimed=wanted, waits_for=waits_for).document
+
+    is_reminded = bool(wait) and agent_names.by_agent(context.env)
+    may_be_held = namespace or tree or wanted != "allow"  # else nobody ever claimed anything here
+    if may_be_held and wait:
         from synapse_git.cli.common import holder_waits  # slow to load, and `claim` has no use for it
-    while namespace or tree or wanted != "allow":  # else nobody ever claimed anything here
-        verdict = hub_client.judge(context.hub, context.agent, namespace, tree, located, unclaimed=wanted).document
-        holders = holder_waits.holders(context, located, verdict["conflicts"]) if wait else None
-        if not holders or not holders.awaited or time.monotonic() >= until:
-            remark = holders.remark() if holders else ""
-            break
-        time.sleep(_CHECK_AGAIN_S)
+
+        verdict, remark = holder_waits.wait(context, located, judge, wait)
+    elif may_be_held:
+        verdict = judge(None)
     if verdict.get("unconfirmed") and verdict["verdict"] != "refuse":
         if guard_settings.of(here).owner_down == "refuse":
             raise claiming.owner_unreachable(verdict)
@@ -198,21 +250,25 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
         verdict["fix"] = remark
     elif remark:
         output.message(remark)
-    if verdict["conflicts"]:
-        first = verdict["conflicts"][0]
-        shown = f"synapse-git status {texts.shell_operand(first['task_id'])}"
-        verdict.setdefault("fix", f"Ask {texts.said(first['owner'])} for it. For details: {shown}")
+    if verdict["conflicts"] and "fix" not in verdict:
+        verdict["fix"] = _about_holder(context, verdict)
+    files = output.listed(path_display.spelling().all(located))
     if verdict["verdict"] == "allow":
-        context.answer(verdict, f"free: {output.listed(path_display.spelling().all(located))}")
+        context.answer(verdict, f"free: {files}")
     else:
         context.answer(verdict, "\n".join(texts.refusal(path_display.for_reader(context, verdict))))
+    if is_reminded:
+        _remind(context, files)
     return EXIT_REFUSED if verdict["verdict"] == "refuse" else 0
 
 
-# ---- names for as long as a command runs ----
-
-_END_WITH_PARENT = 1  # PR_SET_PDEATHSIG of Linux
-_NOT_STARTED = 127
+def _about_holder(context: Context, verdict: dict[str, Any]) -> str:
+    """What to do about the first claim that `check` has found."""
+    if background_waits.is_woken(context.hub, context.agent):
+        return background_waits.TRY_IT
+    first = verdict["conflicts"][0]
+    shown = f"synapse-git status {texts.shell_operand(first['task_id'])}"
+    return f"Ask {texts.said(first['owner'])} for it. For details: {shown}"
 
 
 @command("with")
@@ -230,49 +286,18 @@ def with_(context: Context, name: str, words: tuple[str, ...], slots: int, wait:
     """Run a command while holding the lock NAME.
 
     Use it for jobs that must not overlap: tests that share a database, a server on a fixed port, a deployment. It
-    waits until the lock is free, and releases it when the command exits or is killed. The exit status is the
-    command's.
+    waits until the lock is free, and releases it when the command exits. If the command is stopped, its workers are
+    ended first. The exit status is the command's.
 
     \b
       synapse-git with tests -- npm test              # one at a time
       synapse-git with build --slots 2 -- make -j4    # two at a time
       synapse-git with port-3000 --wait 1m -- ./serve # or give up after a minute
     """
+    from synapse_git.cli.claims.locked_command import LockedCommand  # `claim` has no use for it
+
     _ = context.checkout
-    child, go = _prepare(words)
+    locked = LockedCommand(words)
     note = " ".join(map(texts.shell, words))
-    with claiming.name_held(context, name, child, note, output.message, slots=slots, wait=wait or float("inf")):
-        for number in (signal.SIGINT, signal.SIGQUIT):  # the terminal sends them to the command as well
-            signal.signal(number, signal.SIG_IGN)
-        for number in (signal.SIGTERM, signal.SIGHUP):
-            signal.signal(number, lambda number, _: os.kill(child, number))
-        with suppress(BrokenPipeError):  # it was killed before it began
-            os.write(go, b"1")
-        status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
-    return status if status >= 0 else 128 - status
-
-
-def _prepare(words: tuple[str, ...]) -> tuple[int, int]:
-    """A process that becomes the command once something is written to the descriptor beside it.
-
-    So the name belongs to the very process that must not run without it. It ends if this one does before.
-    """
-    ready, go = os.pipe()
-    parent = os.getpid()
-    if child := os.fork():
-        os.close(ready)
-        return child, go
-    try:
-        os.close(go)
-        if sys.platform == "linux":
-            import ctypes
-
-            ctypes.CDLL(None).prctl(_END_WITH_PARENT, signal.SIGTERM)
-        if os.read(ready, 1) and os.getppid() == parent:
-            for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them
-                signal.signal(number, signal.SIG_DFL)
-            os.execvp(words[0], words)  # noqa: S606 - it is what was typed
-    except OSError as error:
-        output.message(f"synapse-git: cannot run {words[0]}: {error.strerror}")
-    finally:
-        os._exit(_NOT_STARTED)
+    with claiming.name_held(context, name, locked.pid, note, output.message, slots=slots, wait=wait or float("inf")):
+        return locked.run()

@@ -1,20 +1,27 @@
-"""What an agent with hooks waits for in `check --wait`: another agent that works. An idle one would never be done."""
+"""`check --wait`: poll until the paths are free. An agent with hooks waits for others' lines only while they work."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.base.errors import CheckoutError
+from synapse_git.base.errors import CheckoutError, HubUnreachable
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import names
 from synapse_git.history.sharing import Shared
+
+_POLL_S = 1.0
+# A hub that restarts may miss a poll or two.
+_MAX_FAILED_POLLS = 3
+
+Verdict = dict[str, Any]
 
 
 class Holders(NamedTuple):
@@ -29,6 +36,7 @@ class Holders(NamedTuple):
     by_lines: bool
 
     def remark(self) -> str:
+        """What the agent may do about their lines, now that its wait is over."""
         if self.working:
             return f"{_listed(self.working)} still working. Do not change its uncommitted lines there."
         if not self.idle or self.awaited:
@@ -36,12 +44,43 @@ class Holders(NamedTuple):
         way = "Tell the user."
         if self.by_lines:
             way = "You may now build on its lines, with an edit tool that quotes them."
-        return f"{_listed(self.idle)} idle, so waiting will not help. {way}"
+        return f"{_listed(self.idle)} idle, so there is nothing more to wait for. {way}"
 
 
-def holders(context: Context, paths: Sequence[str], conflicts: Sequence[Mapping[str, Any]]) -> Holders:
-    """``paths``: as claims spell them. Only an agent with hooks gets any names. Raises: CheckoutError."""
+def wait(
+    context: Context, paths: Sequence[str], judge: Callable[[Sequence[str] | None], Verdict], wait_s: float
+) -> tuple[Verdict, str]:
+    """Poll until nobody is worth waiting for, or the time is over. Returns the last verdict, and a remark on it.
+
+    ``paths``: as claims spell them. ``judge`` asks the hub, and tells it whose lines are awaited; None at first.
+    Raises: CheckoutError, HubUnreachable, Refused.
+    """
+    until = time.monotonic() + wait_s
     agent = work_access.acting_agent(context)
+    verdict = judge(None)
+    holders = _holders(context, agent, paths, verdict["conflicts"])
+    failures = 0
+    while holders.awaited and time.monotonic() < until:
+        time.sleep(_POLL_S)
+        try:
+            latest = judge(holders.working)
+        except HubUnreachable:
+            failures += 1
+            if failures >= _MAX_FAILED_POLLS:
+                raise
+            continue
+        failures = 0
+        # While the team's owner is down, a claim that it had confirmed must not pass for released.
+        has_lost_owner = latest.get("unconfirmed") and not verdict.get("unconfirmed")
+        if has_lost_owner and not holders.working:
+            continue
+        verdict = latest
+        holders = _holders(context, agent, paths, verdict["conflicts"])
+    return verdict, holders.remark()
+
+
+def _holders(context: Context, agent: str, paths: Sequence[str], conflicts: Sequence[Mapping[str, Any]]) -> Holders:
+    """Who is in the way of ``agent``. Only an agent with hooks gets any names."""
     if not agent or agent_tasks.of(context.hub, agent) is None:
         return Holders([], [], bool(conflicts), by_lines=False)
     here, rules = context.checkout, sharing.read(context.checkout)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.agents import agent_states
+from synapse_git.agents import agent_states, background_waits
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
 from synapse_git.changes.commit import planning as commit_plan
@@ -24,7 +24,7 @@ _MAX_TYPED_PATHS = 100
 
 
 def refusal(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> Refused:
-    """For a ``plan`` with ties. Raises: CheckoutError."""
+    """The refusal of a ``plan`` with ties. Raises: CheckoutError."""
     own = " and ".join(map(texts.said, request.writers))
     if isinstance(work, TurnWork):
         own = " and ".join(f"turn {number}" for number in sorted(work.numbers))
@@ -41,6 +41,8 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
         fix = _for_owner(context, work, request, plan, call)
     else:
         fix = _for_agent(context, work, request, plan, call)
+        if wait := _background_wait(context, work, request, plan):
+            fix = f"Commit your other files: {_other_files(call)}. {wait}"
     if all(tie.reason == "name" for tie in plan.ties):
         fix = f"If the name is also defined elsewhere, add --force. {fix}"
     elif all(tie.reason in ("name", "superseded") for tie in plan.ties):
@@ -153,6 +155,19 @@ def _for_agent(context: Context, work: Work, request: Request, plan: Plan, call:
     together = _together(context, work, request, plan, call)
     why = f"{idle[0]} is idle. " if idle else ""
     return f"{why}Commit your other files: {_other_files(call)}. The user can {together}"
+
+
+def _background_wait(context: Context, work: Work, request: Request, plan: Plan) -> str:
+    """How to wait until the agents in the way have committed or are idle. Empty if none works, or nothing wakes."""
+    states = agent_states.read(context.hub)
+    working = [name for name in names_of(plan.others) if states.of(name).state == "working"]
+    if not working or not background_waits.is_woken(context.hub, work_access.acting_agent(context)):
+        return ""
+    needed = prerequisites.find(work, request, plan)
+    paths = sorted({change.path for change in needed if change.writer in working})
+    if not paths:
+        return ""
+    return f"{texts.said(working[0])} is working. {background_waits.without_claiming(work.tree.root, paths)}"
 
 
 def _for_joined_files(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:

@@ -82,8 +82,9 @@ class ProposedChange(NamedTuple):
 
 
 class ClaimsVerdict(NamedTuple):
-    """``remarks``: what the author should know, also if there is no problem.
+    """What the claims say about a change.
 
+    ``remarks``: what the author should know, also if there is no problem.
     ``unchecked``: not empty if the problem is only that the team's owner gave no verdict. It is the warning to show if
     the change goes in.
     """
@@ -94,7 +95,7 @@ class ClaimsVerdict(NamedTuple):
 
 
 class ClaimChecks:
-    """``state_env`` leads to the hub's state directory. Not for the event loop."""
+    """Checks changes against the claims. ``state_env`` leads to the hub's state directory. Not for the event loop."""
 
     def __init__(
         self, services: Services, loop: EventLoop, presence: Presence, lines: LineClaims, state_env: Mapping[str, str]
@@ -241,8 +242,8 @@ class ClaimChecks:
             checkout_ids.confirm(self._state_env, here.outer.common_dir, self._services.hub.hub_id)
         return {}
 
-    def enforce_edit(self, problem: Problem, *, is_logged: bool = True) -> None:
-        """Raises: Objection, if there is a problem. Refused, if the call could not be checked because of it."""
+    def enforce_edit(self, agent: str, here: Checkout, problem: Problem, *, is_logged: bool = True) -> None:
+        """Refuse an edit if there is a problem. Raises: Objection; Refused, if the edit could not be checked."""
         if not problem:
             return
         if not is_decided(problem):
@@ -252,6 +253,8 @@ class ClaimChecks:
             holder = str(conflicts[0]["owner"])
             advice = holders.advice(self._state_env, holder, wait_for="PATH", reserve=problem.get(_RESERVE, ""))
             advice = "\n".join(ended_holders.advice(self._state_env, problem)) or advice
+            if wait := holders.background_wait(self.lines.sessions, agent, here, conflicts):
+                advice = f"{holders.before_wait(self._state_env, holder)}\n{wait}"
             text = f"{holders.as_holder(text, self._state_env, holder)}\n{advice}"
         raise Objection(text, is_logged=is_logged)
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import Any
 
-from synapse_git.agents import agent_tasks
+from synapse_git.agents import agent_tasks, background_waits
 from synapse_git.agents.ended_holders import has_ended
 from synapse_git.base import texts
+from synapse_git.base.constants import AUTOMATIC
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions
 
 SCOPE_CONFLICT = "SCOPE_CONFLICT"
@@ -20,6 +23,7 @@ def is_idle(state_env: Mapping[str, str], holder: str) -> bool:
 
 
 def ask(holder: str) -> str:
+    """The line that says how to send ``holder`` a message."""
     return f"Ask {texts.said(holder)}:  synapse-git send --to {texts.shell(holder)} TEXT"
 
 
@@ -41,11 +45,37 @@ def advice(state_env: Mapping[str, str], holder: str, *, wait_for: str = "", res
     return "\n".join(lines)
 
 
-def with_states(text: str, sessions: Sessions) -> str:
-    """The rules are pure, and advise to `ask` whoever is in the way. Say also whether that agent would answer."""
+def background_wait(sessions: Sessions, agent: str, here: Checkout, conflicts: Sequence[Mapping[str, Any]]) -> str:
+    """Tell ``agent`` to wait in the background for these claims. Empty if it cannot, or if a holder has ended."""
+    if not sessions.is_woken(agent) or not conflicts:
+        return ""
+    if any(has_ended(sessions.env, conflict["owner"]) for conflict in conflicts):
+        return ""
+    return background_waits.for_claims(agent, here, conflicts)
+
+
+def deliberate(problem: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """The conflicts of ``problem`` with claims that were asked for, and not taken by an edit."""
+    conflicts = problem.get("conflicts") or ()
+    return [conflict for conflict in conflicts if not conflict["task_id"].startswith(AUTOMATIC)]
+
+
+def before_wait(state_env: Mapping[str, str], holder: str) -> str:
+    """The `advice` for an agent that is told to wait in the background, and so need not turn to the user."""
+    if is_idle(state_env, holder):
+        return f"{texts.said(holder)} is idle and will not answer. The user sees it when you wait."
+    return advice(state_env, holder)
+
+
+def with_states(text: str, sessions: Sessions, *, waits: bool = False) -> str:
+    """Add to each `ask` in ``text`` whether that agent would answer, which the pure rules do not know.
+
+    ``waits``: the reader is also told to wait in the background.
+    """
+    describe = before_wait if waits else advice
     for session in sessions.known():
         if ask(session.name) in text:
-            text = text.replace(ask(session.name), advice(sessions.env, session.name))
+            text = text.replace(ask(session.name), describe(sessions.env, session.name))
             text = as_holder(text, sessions.env, session.name)
     return text
 

@@ -11,6 +11,7 @@ from synapse_git.base import processes, repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.repo import git, guard_settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed, in_tree
 from synapse_hub.checkouts.reset_reverts import ResetReverts
@@ -58,7 +59,10 @@ _NO_COMMIT = Staged()
 
 
 class ChangeChecks:
-    """Checks return remarks for the author. They raise `Objection` to refuse, and `SynapseError` if they fail."""
+    """Decides whether Git may make a change.
+
+    Checks return remarks for the author. They raise `Objection` to refuse, and `SynapseError` if they fail.
+    """
 
     def __init__(self, guard: Guard, guard_log: GuardLog, sweeps: RefusedSweeps) -> None:
         self._sweeps = sweeps
@@ -81,7 +85,7 @@ class ChangeChecks:
         options: CommitOptions | None = None,
         revert: str = "",
     ) -> tuple[list[str], Changed]:
-        """Also returns what the commit changes. ``root``, ``options``, ``revert``: see `Staged`."""
+        """Check a commit, and also return what it changes. ``root``, ``options``, ``revert``: see `Staged`."""
         env = hook.git_env()
         index = env.setdefault("GIT_INDEX_FILE", here.git_dir + "/index")
         heads = git_operation.merged_heads(here.git_dir)
@@ -110,6 +114,7 @@ class ChangeChecks:
     def check(
         self, hook: HookCall, change: ProposedChange, approval: Approval, staged: Staged = _NO_COMMIT
     ) -> list[str]:
+        """Check any change against the claims and others' work, and log an override."""
         paths, reason = change.changed.paths, override_reason(hook.env)
         process = hook.pid, processes.look_up(hook.pid) if reason else None
         is_overridden = reason and self._overridden.get(process, set()).issuperset(paths)
@@ -168,7 +173,7 @@ class ChangeChecks:
             refused = _refused(hook, change, staged, operation, verdict, others)
             text = refusal_text.text(problem, refused)
             if not change.author.person:
-                text = holders.with_states(text, self._guard.sessions)
+                text = self._for_agent(text, change, problem, takes_others_work=bool(others))
             question = ""
             if may_ask and isinstance(verdict, Ask):
                 question = refusal_text.question(verdict.question, refused)
@@ -181,6 +186,17 @@ class ChangeChecks:
                 approval.ask(question, text)
             else:
                 raise Objection(holders.with_code(text))
+
+    def _for_agent(self, text: str, change: ProposedChange, problem: Problem, *, takes_others_work: bool) -> str:
+        """Add to a refusal whether the holders would answer, and how to wait for them in the background."""
+        sessions = self._guard.sessions
+        problem = Spelling(change.here).problem(problem)
+        conflicts = problem.get("conflicts") or []
+        if takes_others_work:
+            conflicts = holders.deliberate(problem)  # files that were only swept up are left out, not waited for
+        wait = holders.background_wait(sessions, change.author.name, change.here, conflicts)
+        text = holders.with_states(text, sessions, waits=bool(wait))
+        return f"{text}\n{wait}" if wait else text
 
     def _giving_way(self, agent: str, here: Checkout, paths: Sequence[str]) -> set[str]:
         recorder = self._guard.work.checkout(here).recorder

@@ -24,7 +24,7 @@ _MAX_ENDED = 1000
 
 
 class Sessions:
-    """``env`` leads to the hub's state directory."""
+    """The sessions of this machine's coding agents. ``env`` leads to the hub's state directory."""
 
     def __init__(self, services: Services, env: Mapping[str, str]) -> None:
         self.env = env
@@ -35,6 +35,7 @@ class Sessions:
         # By agent: the checkout in which its last hook ran.
         self._whereabouts: dict[str, str] = {}
         self._ended: dict[str, None] = {}
+        self._woken: dict[str, bool] = {}
         self.notices = Notices(env)
         self.comments = UnreadComments(env)
         self.commands = CommandTimes()
@@ -49,6 +50,7 @@ class Sessions:
                 services.checkouts.activity(("", tree)).enter(one.name, one.written)
 
     def known(self) -> list[AgentSession]:
+        """All sessions and subagents that have a name, also ended ones."""
         return list(self._known.values())
 
     def seen(self, agent: str, pid: int, root: str, *, begins: bool) -> None:
@@ -78,6 +80,15 @@ class Sessions:
         if now != known or self._latest.get(now.pid) != agent:
             self._latest[now.pid] = agent
             self.put(now)
+
+    def note_waking(self, agent: str, *, is_woken: bool) -> None:
+        """Remember the answer to `is_woken`, as the latest hook of ``agent`` shows it."""
+        self._woken[agent] = is_woken
+        trim(self._woken, _MAX_ENDED)
+
+    def is_woken(self, agent: str) -> bool:
+        """Does the program of ``agent`` wake it after its turn, when a background command ends?"""
+        return self._woken.get(agent, False)
 
     def made(self, agent: str, roots: Sequence[str]) -> None:
         """A command of ``agent`` has made these worktrees."""
@@ -122,9 +133,11 @@ class Sessions:
         return next((one.name for one in self.known() if session_id and session_id in (one.id, one.first_id)), "")
 
     def get(self, name: str) -> AgentSession | None:
+        """The session with this name."""
         return self._known.get(name)
 
     def with_id(self, harness: str, session_id: str) -> AgentSession | None:
+        """The session to which the program ``harness`` has given this id."""
         found = (one for one in self.known() if one.id == session_id and one.name.startswith(f"{harness}-"))
         return next(found, None) if session_id else None
 
@@ -135,12 +148,15 @@ class Sessions:
         return max(inside, key=lambda one: (one.name == latest, one.written), default=None)
 
     def subagents_of(self, session: str) -> list[str]:
+        """The names of a session's subagents."""
         return [one.name for one in self.known() if agent_names.acts_for(session, one.name)]
 
     def pid_of(self, agent: str) -> int:
+        """The PID of the agent's program; 0 if it is unknown or has ended."""
         return max(self._known[agent].pid, 0) if agent in self._known else 0
 
     def may_work(self, agent: str, root: str) -> bool:
+        """Is the checkout at ``root`` one of `places_of`?"""
         return root in self.places_of(agent)
 
     def places_of(self, agent: str) -> list[str]:

@@ -37,8 +37,9 @@ from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 
 
 class Reach(NamedTuple):
-    """``places``: where the call may write; ``unstashed``: the absolute paths that it brings back from the stash.
+    """What an allowed call may change.
 
+    ``places``: where the call may write; ``unstashed``: the absolute paths that it brings back from the stash.
     ``stashes``: the ids of those stash entries.
     ``kept_edits``: the person's, if the call needs a yes only for a switch or a stash that keeps them.
     """
@@ -50,6 +51,8 @@ class Reach(NamedTuple):
 
 
 class CallChecks:
+    """Decides whether a tool call may run."""
+
     def __init__(
         self,
         guard: Guard,
@@ -65,7 +68,7 @@ class CallChecks:
         self._sweeps = sweeps
 
     def check(self, run: HookRun, intent: Intent, approval: ApprovalBeforeCall, synced_at: float) -> Reach:
-        """``synced_at``: when the call's sync point began, 0 if it has failed.
+        """Check a call by the rules and the claims. ``synced_at``: when its sync point began, 0 if that failed.
 
         Raises:
             Objection: the call must not run.
@@ -125,14 +128,17 @@ class CallChecks:
         hookless: bool,
     ) -> Edits | None:
         """The person is asked last, so only about a call that nothing else stops. Returns `Reach.kept_edits`."""
-        verdict = _with_doubts(self._with_claims(scene, intent, findings), scene.doubted)
+        verdict, wait = self._with_claims(scene, intent, findings)
+        verdict = _with_doubts(verdict, scene.doubted)
         kept_edits = None
         if isinstance(verdict, Ask) and verdict.is_reversible:
             kept_edits = given_answers.persons_edits(scene, dict.fromkeys(here for here, _ in git_steps))
             if self.answers.covers(scene.agent, kept_edits):
                 verdict, kept_edits = Allow(), None
         if isinstance(verdict, Deny):
-            text = holders.with_states(verdict.text, scene.sessions)
+            text = holders.with_states(verdict.text, scene.sessions, waits=bool(wait))
+            if wait:
+                text += f"\n{wait}"
             losses = [finding for finding in findings if isinstance(finding.fact, Loss)]
             verdict = Deny(holders.with_code(text) if isinstance(decide(losses), Deny) else text)
         else:
@@ -147,10 +153,14 @@ class CallChecks:
         enforce(verdict, approval)
         return kept_edits
 
-    def _with_claims(self, scene: Scene, intent: Intent, findings: Sequence[Finding]) -> Verdict:
-        """The verdict once claims count too. What is known here needs no answer of another hub."""
+    def _with_claims(self, scene: Scene, intent: Intent, findings: Sequence[Finding]) -> tuple[Verdict, str]:
+        """The verdict once claims count too, and any advice to wait for them in the background.
+
+        What is known here needs no answer of another hub.
+        """
         local = decide(findings)
         claimed = []
+        wait = ""
         # A check of the claims counts as working there, which would let a second attempt through.
         foreign = {finding.fact.root for finding in findings if isinstance(finding.fact, ForeignWorktree)}
         # Whoever stashes, resets or removes does not wait for the files, so their holder has nothing to do.
@@ -162,10 +172,15 @@ class CallChecks:
             asked = [path for path in paths if path not in giving_way]
             problem = self._guard.claims.judge_edit(scene.agent, here, asked, tells_holder=is_edit)
             if isinstance(local, Allow):
-                self._guard.claims.enforce_edit(problem, is_logged=is_edit)
+                self._guard.claims.enforce_edit(scene.agent, here, problem, is_logged=is_edit)
             elif problem and (is_decided(problem) or isinstance(local, Ask)):
                 claimed.append(Finding("", Claimed(problem)))
-        return decide([*findings, *claimed]) if claimed else local
+                if is_edit:
+                    conflicts = holders.deliberate(problem)
+                    wait = holders.background_wait(scene.sessions, scene.agent, here, conflicts)
+        if claimed:
+            return decide([*findings, *claimed]), wait
+        return local, ""
 
     def _asks_another_hub(self, here: Checkout) -> bool:
         return bool(here.owned_elsewhere()) and not self._guard.claims.machine.warns(here.namespace())

@@ -39,7 +39,7 @@ class AnnouncedEdit(NamedTuple):
 
 
 class EditClaims:
-    """Methods may raise `CheckoutError`."""
+    """Takes and gives back the automatic claims of tool calls. Methods may raise `CheckoutError`."""
 
     def __init__(
         self, checks: ClaimChecks, ends: ClaimEnds, presence: Presence, work: WorkOwners, shared: SharedFiles
@@ -64,10 +64,10 @@ class EditClaims:
             for here, paths in edited:
                 giving_way = self._giving_way(agent, here, shared)
                 exclusive = [path for path in paths if path not in giving_way]
-                self._checks.enforce_edit(self._checks.judge_edit(agent, here, exclusive))
+                self._checks.enforce_edit(agent, here, self._checks.judge_edit(agent, here, exclusive))
         for here, paths in edited:
             with self._checks.lines.claiming(here):
-                self._checks.enforce_edit(self._claim(agent, here, paths, shared))
+                self._checks.enforce_edit(agent, here, self._claim(agent, here, paths, shared))
 
     def take_written(self, run: HookRun, paths: Sequence[str], *, announced: bool = False) -> None:
         """Claim those of the absolute ``paths`` in which a call has left lines, unless somebody else was quicker.

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, background_waits
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
@@ -42,7 +42,7 @@ from synapse_hub.guard.shell.model.command import Command
 from synapse_hub.guard.work import named_paths
 
 # How long a write waits for its turn before it is denied.
-_WAIT_S = 4.0
+_WAIT_S = 3.0
 _POLL_S = 0.02
 # An edit holds its files for this long at most: one that was declined never reports its end.
 _CALL_HOLDS_S = 30.0
@@ -52,7 +52,7 @@ _MAX_QUOTED_LINES = 3
 
 
 class SharedFile(NamedTuple):
-    """``path``: as Git calls it in ``here``; ``full``: absolute, with links resolved."""
+    """A file that agents may share. ``path``: as Git calls it in ``here``; ``full``: absolute, with links resolved."""
 
     here: Checkout
     path: str
@@ -61,7 +61,7 @@ class SharedFile(NamedTuple):
 
 
 class SharedFiles:
-    """Safe for several threads. Methods may raise `CheckoutError`."""
+    """Protects each agent's lines in shared files. Safe for several threads. Methods may raise `CheckoutError`."""
 
     def __init__(self, guard: Guard, passing: ClaimPassing) -> None:
         self._sessions = guard.sessions
@@ -209,7 +209,13 @@ class SharedFiles:
         """If one of ``owners`` holds the file, its claim is logged as the cause, which tells the holder."""
         is_held = any(claim.owner in owners for claim in self._claims.lines.claims_on(file.here, file.path))
         is_logged = is_held and bool(self._claims.judge_edit(agent, file.here, [file.here.spell(file.path)]))
-        wait = holders.advice(self._sessions.env, owners[0], wait_for=texts.shell_path(file.full))
+        env = self._sessions.env
+        working = [owner for owner in owners if not holders.is_idle(env, owner)]
+        if self._sessions.is_woken(agent) and working:
+            ways = [*ways, holders.advice(env, working[0])]
+            wait = background_waits.without_claiming(file.here.root, [file.path])
+        else:
+            wait = holders.advice(env, owners[0], wait_for=texts.shell_path(file.full))
         return Objection("\n".join([holders.with_code(why), *ways, wait]), is_logged=is_logged)
 
     def _reserve(self, agent: str, files: Collection[SharedFile]) -> tuple[SharedFile, str] | None:
@@ -234,6 +240,7 @@ class SharedFiles:
 
 
 def other_live_agents(sessions: Sessions, agent: str, owners: Iterable[Writer]) -> list[str]:
+    """The other agents among ``owners`` whose sessions have not ended."""
     foreign = frozenset(owner for owner in owners if not owner.may_be(agent))
     return [name for name in certain_agents(foreign) if sessions.is_live(name)]
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, background_waits
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.constants import AUTOMATIC, LANDING
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import upkeep
 from synapse_git.isolation.prepare import missing, ports, servers
@@ -26,7 +26,10 @@ _MOST_OTHERS, _MOST_PATHS = 3, 3
 
 
 class Briefing:
-    """Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`."""
+    """Tells an agent about its checkout.
+
+    Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`.
+    """
 
     def __init__(self, guard: Guard) -> None:
         self._guard = guard
@@ -35,7 +38,7 @@ class Briefing:
         self._work = guard.work
 
     def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
-        """``edits``: the absolute paths that an edit has changed; ``named``: those that the call has named."""
+        """Brief the agent on where a call has worked. ``edits``, ``named``: absolute paths, changed and named."""
         for here, _ in run.checkouts.locate(edits):
             if here is not run.home:
                 introduction.give(self._guard, run, here)
@@ -58,22 +61,47 @@ class Briefing:
                 self._notices.say(agent, f"synapse-git: {problem}", [problem])
 
     def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
-        """A session begins: what others have claimed there, except by the edits of agents that were ``introduced``."""
-        others = defaultdict[str, list[Claim]](list)
-        for claim in self._services.claims.in_worktree(home.tree()):
-            if self._guard.claims.persons.is_typed(claim):
-                continue  # it only asks
+        """List what others have claimed in ``home``, except by the edits of agents that were ``introduced``."""
+        claims = []
+        for claim in self._claims_of_others(agent, home):
             is_known = claim.owner in introduced and claim.task_id.startswith(AUTOMATIC)
-            if not is_known and not agent_names.related(claim.owner, agent):
-                others[claim.owner].append(claim)
-        if not others:
+            if not is_known:
+                claims.append(claim)
+        if not claims:
             return []
+        self._notices.say(agent, "", [*map(_key, claims)])
+        heading = f"You are {agent} here. Others work in this checkout; what they have claimed is refused:"
+        return [heading, *self._listing(agent, home, claims)]
+
+    def new_claims(self, agent: str, home: Checkout) -> None:
+        """Say once what others have taken with `claim` since the session began."""
+        claims = []
+        for claim in self._claims_of_others(agent, home):
+            is_typed = not claim.task_id.startswith((AUTOMATIC, LANDING))
+            if is_typed and not self._notices.has_told(agent, _key(claim)):
+                claims.append(claim)
+        if claims:
+            lines = ["synapse-git: What others have claimed here is refused:", *self._listing(agent, home, claims)]
+            self._notices.say(agent, "\n".join(lines), [*map(_key, claims)])
+
+    def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
+        """Without the person's, which only ask."""
+        for claim in self._services.claims.in_worktree(home.tree()):
+            if not agent_names.related(claim.owner, agent) and not self._guard.claims.persons.is_typed(claim):
+                yield claim
+
+    def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:
+        others = defaultdict[str, list[Claim]](list)
+        for claim in held:
+            others[claim.owner].append(claim)
         now = self._services.hub.now()
-        told = [f"You are {agent} here. Others work in this checkout; what they have claimed is refused:"]
         spelling = Spelling(home)
-        told += [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
-        more = len(others) - _MOST_OTHERS
-        return told + [f"  and {more} more: synapse-git status"] * (more > 0)
+        told = [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
+        if len(others) > _MOST_OTHERS:
+            told.append(f"  and {len(others) - _MOST_OTHERS} more: synapse-git status")
+        if self._guard.sessions.is_woken(agent):
+            told.append(background_waits.TRY_IT)
+        return told
 
     def _environment(self, agent: str, here: Checkout) -> None:
         """The hub only looks. It copies and runs nothing, since it is outside the agent's sandbox."""
@@ -99,6 +127,10 @@ class Briefing:
             if state and upkeep.is_too_large(path, state) and self._notices.first(agent, f"large {path}"):
                 text = f"{repo_paths.show(path)} is {texts.size(state.copy.size)}, so no copy of it is kept."
                 self._notices.add(agent, f"synapse-git: {text} If it is lost, it cannot be recovered.")
+
+
+def _key(claim: Claim) -> str:
+    return f"claim {claim.owner} {claim.task_id}"
 
 
 def _holding(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:

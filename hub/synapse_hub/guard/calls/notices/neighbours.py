@@ -37,14 +37,19 @@ mix everybody's changes. Never separate them by hand, stash, or copy the reposit
 
 
 class NeighbourNews(NamedTuple):
-    """``introduced``: the agents of whose files the reader has heard, with these lines or earlier."""
+    """What an agent is told about the others in its checkout.
+
+    ``introduced``: the agents of whose files it has heard, with these lines or earlier.
+    ``has_company``: it has heard of another agent, and so that it may edit the same files.
+    """
 
     lines: list[str]
     introduced: Collection[str]
+    has_company: bool
 
 
 class Neighbours:
-    """The cost of `news` depends on the changes since the agent's bookmark."""
+    """Introduces agents to each other. The cost of `news` depends on the changes since the agent's bookmark."""
 
     def __init__(self, guard: Guard) -> None:
         self._sessions = guard.sessions
@@ -76,7 +81,7 @@ class Neighbours:
         if rewound := rejections.rewound(here.root, agent, unread):
             lines.append(f"synapse-git: {loss_wording.rejection(_few(rewound))}")
         notices.move_bookmark(agent, here.root, bookmark, passes_news=bool(is_new or lines or newcomers or changes))
-        return NeighbourNews(lines, bookmark.with_files)
+        return NeighbourNews(lines, bookmark.with_files, bool(bookmark.introduced))
 
     def _prompted(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
         """The other sessions in ``here`` that are working on a prompt, and so may write at any moment."""

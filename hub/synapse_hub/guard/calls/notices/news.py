@@ -31,6 +31,8 @@ _SWITCH = re.compile(r"\b(switch|checkout)\b")
 
 
 class News:
+    """Puts together what a hook tells the agent and the person."""
+
     def __init__(
         self, guard: Guard, briefing: Briefing, conflicts: ConflictNotices, reports: LossReports, publisher: Publisher
     ) -> None:
@@ -107,7 +109,10 @@ class News:
         if event.failed and event.edits:
             lines += failed_edits.explanations(self._guard, run)
         if run.home and event.moment is not Moment.START:
-            lines += self._neighbours.news(run.agent, run.home).lines
+            neighbours = self._neighbours.news(run.agent, run.home)
+            if neighbours.has_company:  # "You may edit the same files" does not hold for claimed ones
+                self._briefing.new_claims(run.agent, run.home)
+            lines += neighbours.lines
         room = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
         # A session that is resumed may have the comments in its prompt, so they wait until that is known.
         if event.moment is not Moment.START and not event.subagent:
@@ -124,7 +129,7 @@ class News:
         self._guard.sessions.notices.forget_bookmarks(run.agent)
         if not run.home:
             return []
-        neighbours, introduced = self._neighbours.news(run.agent, run.home)
+        neighbours, introduced, _ = self._neighbours.news(run.agent, run.home)
         return [*self._briefing.others_at_work(run.agent, run.home, introduced), *neighbours]
 
     def _look_around(self, run: HookRun) -> None:

@@ -1,0 +1,161 @@
+"""A refused Claude Code waits in the background, and goes on when the holder is done."""
+
+import re
+
+import pytest
+
+from synapse_git.client.hook_protocol import ATTENDED
+from tests.hub.team.hosts import pair
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.support.waiting import until
+
+FILE = "src/a.py"
+
+
+class Wait:
+    """The command that a refusal advises, which the agent starts in the background before it ends its turn."""
+
+    def __init__(self, agent, refusal):
+        self.command = re.search(r"run_in_background.*:  (.*)", refusal)[1]
+        self._log = agent.box.write("wait.log", "", cwd=agent.box.home)
+        line = f"{self.command} >{self._log} 2>&1; echo exit $? >>{self._log}"
+        with agent.calling("Bash", command=line, run_in_background=True):
+            agent.route.start_job(["bash", "-c", line], agent.shell_env)
+        agent.event("Stop")
+        until(lambda: agent.box.synapse("status", "--json").json()["waits"])
+
+    def output(self):
+        until(lambda: "exit " in self._log.read_text())
+        return self._log.read_text()
+
+
+def attended(box):
+    agent = SimulatedAgent.started(box, route=OwnProcess, env={ATTENDED: "1"})
+    agent.event("UserPromptSubmit", prompt="change the basket")
+    return agent
+
+
+@pytest.fixture
+def agents(box, repo):
+    box.done("synapse-git", "agents", "install", "claude")
+    return attended(box), attended(box)
+
+
+def test_the_waiter_gets_an_idle_holders_file_and_undo_takes_only_its_edit(box, repo, agents):
+    holder, waiter = agents
+    before = (repo / FILE).read_text()
+    holder.run("synapse-git claim src -t basket")
+    holder.event("Stop")
+    refusal = waiter.write(FILE, check=False).refusal
+    assert "tell the user" not in refusal
+    wait = Wait(waiter, refusal)
+    assert "next prompt" in box.synapse("send", "--to", holder.name, "done?").err
+    box.write("notes.txt", "saved during the wait\n")
+
+    holder.play_turn("give it up", ["synapse-git release basket"])
+
+    assert re.search(rf"Your wait for {FILE} is over.*finish your task.\nexit 0", wait.output())
+    assert box.synapse("claim", FILE, agent="ana").code == 1
+    waiter.write(FILE, "woken = True\n")
+    waiter.event("Stop")
+    assert "notes.txt" in box.done("synapse-git", "diff", "you")
+    box.done("synapse-git", "undo")
+    assert (repo / FILE).read_text() == before
+    assert (repo / "notes.txt").exists()
+
+
+def test_undo_takes_an_edit_that_joins_an_undone_turn_and_no_older_one(box, repo, agents):
+    _, waiter = agents
+    waiter.write("older.txt")
+    waiter.event("Stop")
+    box.done("synapse-git", "claim", FILE, agent="ana")
+    waiter.event("UserPromptSubmit", prompt="and the second part")
+    waiter.write("early.txt")
+    wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
+    box.done("synapse-git", "undo")
+    box.done("synapse-git", "release", agent="ana")
+    wait.output()
+    waiter.write(FILE, "woken = True\n")
+    waiter.event("Stop")
+
+    box.done("synapse-git", "undo")
+
+    assert box.done("git", "status", "--porcelain").split() == ["??", "older.txt"]
+
+
+def test_a_wait_for_lines_ends_with_their_writers_turn(agents):
+    holder, waiter = agents
+    holder.write(FILE, "def size():\n    return 5\n")
+    waiter.write("src/user.py", "from a import size\n\nsize()\n")
+    wait = Wait(waiter, waiter.edit(FILE, "5", "6", check=False).refusal)
+    assert wait.command in waiter.run("synapse-git commit -m mine", check=False).result.err
+    assert "background" not in waiter.run("git add -A && git commit -m all", check=False).refusal
+
+    holder.event("Stop")
+
+    assert "You may now build on its lines" in wait.output()
+    waiter.edit(FILE, "5", "6")
+
+
+def test_only_an_agent_that_will_be_woken_is_sent_to_the_background(box, agents):
+    holder, waiter = agents
+    holder.run("synapse-git claim src -t basket")
+    assert "background" in waiter.run(f"echo more >>{FILE}", check=False).refusal
+    batch = SimulatedAgent.started(box, env={ATTENDED: "0"})
+    nested = SimulatedAgent.started(box, program="codex", env={ATTENDED: "1"})
+    path = box.cwd / FILE
+    for refused in (batch.begin_edit(path), nested.begin_edit(path), waiter.begin_edit(path, agent_id="helper")):
+        assert "--wait 100s" in refused.refusal and "background" not in refused.refusal
+    holder.exit()
+    assert "background" not in waiter.write(FILE, check=False).refusal
+
+
+def test_a_running_session_hears_once_of_a_new_claim(agents):
+    holder, other = agents
+    holder.run("synapse-git claim src -t basket")
+    assert f"{holder.name}: src" in other.heard_by_next_call()
+    assert not other.heard_by_next_call()
+
+
+def test_a_refused_claim_is_repeated_with_its_options(box, agents):
+    _, waiter = agents
+    box.done("synapse-git", "claim", "src", agent="ana")
+    refused = waiter.run("cd src && synapse-git claim 'new file.py' -t mine --ttl 5m --note 'my part'", check=False)
+    wait = Wait(waiter, refused.result.err)
+    box.done("synapse-git", "release", agent="ana")
+    assert "exit 0" in wait.output()
+    (claim,) = box.synapse("status", "--json").json()["claims"]
+    assert (claim["task_id"], claim["paths"], claim["note"]) == ("mine", ["src/new file.py"], "my part")
+
+
+def test_the_wait_also_holds_behind_a_claim_for_all_worktrees(box, agents):
+    _, waiter = agents
+    box.done("synapse-git", "claim", "--shared", "src", agent="ana")
+    wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
+    box.done("synapse-git", "release", agent="ana")
+    assert "exit 0" in wait.output()
+    waiter.write(FILE)
+
+
+def test_a_wait_that_outlives_its_session_keeps_nothing(box, agents):
+    _, waiter = agents
+    box.done("synapse-git", "claim", "src", agent="ana")
+    wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
+    waiter.end_session()
+    box.done("synapse-git", "release", agent="ana")
+    assert "has ended" in wait.output()
+    box.done("synapse-git", "claim", "src", agent="ben")
+
+
+def test_a_commit_waits_for_a_colleagues_claim(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (owner, member):
+        member.done("synapse-git", "agents", "install", "claude", "--user")
+        waiter = attended(member)
+        waiter.write(FILE)
+        owner.done("synapse-git", "claim", "src", agent="ana")
+        wait = Wait(waiter, waiter.run("git commit -qam mine", check=False).result.err)
+        owner.done("synapse-git", "release", agent="ana")
+        assert "exit 0" in wait.output()
+        waiter.run("git commit -qam mine")
+        owner.done("synapse-git", "claim", "src", "--wait", "30", agent="ana")
