@@ -34,7 +34,7 @@ _INTERPRETER_VALUED = "c e E p r W X I eval print require import input-type"
 _STREAM_EDITORS = ("sed", "gsed", "perl")
 # These pass their text on unchanged. A redirection is a command without a program.
 _LITERAL_WRITERS = ("", "echo", "cat", "tee")
-_INSTANT_WRITERS = ("mv", "chmod", "touch")
+_INSTANT_WRITERS = ("cp", "install", "rsync", "ln", "mv", "chmod", "touch")
 _READS_ANOTHER_FILE = re.compile(r"[;{}/\d$\n] ?[rR] ")  # sed's commands
 _PATCHED_FILE = re.compile(r"^(?:---|\+\+\+|(?:rename|copy) (?:from|to)) (?:[ab]/)?([^\t\r\n]+)", re.MULTILINE)
 _PATCH_CHECKS = frozenset({"--check", "--stat", "--numstat", "--dry-run", "--cached"})
@@ -84,7 +84,7 @@ class _StepReader:
         processed = _processed_texts(commands)
         for command in writing:
             name, role = purposes.name_of(command), purposes.role_of(command, _script_file(command))
-            is_instant = command.program in _INSTANT_WRITERS or programs.git_verb(command) == "mv"
+            is_instant = _is_instant(command, commands)
             for step in self._of_command(command, processed):
                 writes_once = is_instant and bool(step.targets) and not command.order.repeats
                 yield replace(step, name=name, role=role, writes_once=writes_once)
@@ -204,6 +204,17 @@ class _StepReader:
         if self._characters > _MAX_CHARACTERS:
             raise _TooLong
         return words.hashed(words.split(text.encode(errors="replace")))
+
+
+def _is_instant(command: Command, line: Sequence[Command]) -> bool:
+    """Does it change each target at one moment? A redirection does if it copies a file, as in ``cat a >b``."""
+    if command.words:
+        return command.program in _INSTANT_WRITERS or programs.git_verb(command) == "mv"
+    position = line.index(command) + 1
+    if position == len(line):
+        return False
+    source = line[position]
+    return programs.git_verb(source) == "show" or (source.program == "cat" and bool(_arguments(source)))
 
 
 def _program_step(command: Command) -> WritingStep:
