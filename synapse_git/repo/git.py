@@ -40,9 +40,12 @@ class GitTimeout(CheckoutError):
 
 
 @contextmanager
-def deadline(seconds: float) -> Iterator[None]:
-    """Git calls of this thread time out once ``seconds`` have passed, however many there are."""
-    token = _deadline.set(time.monotonic() + seconds)
+def deadline(seconds: float | None) -> Iterator[None]:
+    """Make the Git calls of this thread time out once ``seconds`` have passed, however many there are.
+
+    None lifts the caller's deadline, so that each call has only its own timeout.
+    """
+    token = _deadline.set(None if seconds is None else time.monotonic() + seconds)
     try:
         yield
     finally:

@@ -96,6 +96,23 @@ class RepositoryHistory:
             with suppress(CheckoutError, TimeoutError):
                 sync.result(max(deadline - time.monotonic(), 0.0))
         self.follow_stash()
+        self._close_orphaned_calls()
+
+    def finish_recording(self, call: Call) -> None:
+        """Complete `sync` in each checkout in which the ended ``call`` has run, without a time limit."""
+        roots = set(map(os.fsdecode, call.scope.roots)) if call.scope else set()
+        worktrees = self.worktree_roots()
+        for watched in self.checkouts():
+            if watched.root in roots:
+                watched.finish_recording(call.ended)
+            elif watched.root not in worktrees and repo_paths.innermost(worktrees, watched.root) in roots:
+                with suppress(CheckoutError):  # a broken submodule must not spoil every turn, and `status` names it
+                    watched.finish_recording(call.ended)
+
+    def _close_orphaned_calls(self) -> None:
+        every = self.checkouts()
+        if every and all(watched.synced_at or watched.problem for watched in every):
+            self.calls.close_orphans()
 
     def discover(self) -> list[WatchedCheckout]:
         """All checkouts, new ones included. One that is gone is dropped once its files are recorded as gone."""
@@ -139,6 +156,7 @@ class RepositoryHistory:
             self._discovery_due = time.monotonic() + _DISCOVER_EVERY_S
             for one in self.discover():
                 one.start()
+            self._close_orphaned_calls()
 
     def close(self) -> None:
         for one in self.checkouts():

@@ -364,6 +364,17 @@ class WatchedCheckout:
                 self.recorder.catch_up(due, lambda reading: self._owner.cause_of(self, reading))
             return bool(due) and len(self.recorder.due()) < len(due)
 
+    def finish_recording(self, until: float) -> None:
+        """Record all changes before that Unix time, however long it takes. Raises: CheckoutError.
+
+        One pass copies a limited number of files. A save into one of the others could not be told from their change.
+        """
+        with self.lock:
+            if self.synced_at < until:
+                self.sync()
+            while self.recorder.is_tracked_file_due() and self.copy_what_is_due():
+                pass
+
     def _wait_for_quiet(self) -> bool:
         """Wait for a pause in the writes, and for Git to finish moving files. False if the writes go on."""
         began = time.monotonic()

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution import evidence, generated_names, manifests
-from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Suspect
+from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Piece, Suspect
 from synapse_git.history.attribution.writing_steps import JobRole, Kind, Purpose, Reach, Scope, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Cause, Writer, Writers
 
@@ -25,6 +25,10 @@ CLOCK_STEP_S = 0.02
 JOB_WINDOW_S = 10.0
 # And for this long before its end is noticed, which takes up to two seconds.
 _JOB_END_S = 3.0
+# A write may land this long after a command's end: `> >(tee log)` lags, and a mount's clock may be ahead.
+_LATE_WRITE_S = 0.25
+# After an edit, the user's formatter hooks run beside ours, and rewrite the file that it names.
+_LATE_EDIT_S = 5.0
 
 
 class Worktree(NamedTuple):
@@ -51,6 +55,8 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     ``follow_up``: the tool has ended, and the user's own hooks may be formatting its files.
     ``synced``: when the sync point before it began. ``steps``: those that can write; None if they are not known.
     ``scope``: that of all its steps together. ``stashes``: the ids of the stash entries that it says it applies.
+    ``ended``: when its end was reported, else 0. It stays open until its changes are recorded.
+    ``unsynced``: the sync point before it has failed, so its files may also have earlier changes of the person.
     """
 
     id: str
@@ -67,6 +73,8 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     scope: Scope | None = None
     kind: CallKind = CallKind.UNKNOWN
     stashes: tuple[str, ...] = ()
+    ended: float = 0.0
+    unsynced: bool = False
 
     @property
     def may_stray(self) -> bool:
@@ -110,6 +118,7 @@ class Changed(NamedTuple):
     ``clean``: it is as HEAD has it now. ``worktree``: for a submodule, that of its superproject.
     ``destructive``: the change takes work away, and is no ordinary edit. ``owners``: whose the file was before.
     ``may_be_from_git``: tells whether Git can have written the present content.
+    ``is_dated``: see `Reading`. ``is_deleted``: ``at`` is that of its directory, which may have changed again since.
     """
 
     path: str
@@ -123,6 +132,8 @@ class Changed(NamedTuple):
     destructive: bool = False
     owners: Writers = NOBODY
     may_be_from_git: Callable[[], bool] = bool
+    is_dated: bool = True
+    is_deleted: bool = False
 
     @property
     def is_source(self) -> bool:
@@ -156,12 +167,16 @@ class Inquiry:
             for number, step in enumerate(_steps(call, changed.path))
             if (standing := _standing(step, call, changed))
         ]
+        # These calls had ended before the file's last change. Only their text can show that they wrote it earlier.
+        self._ended = {key for key, call in self._calls.items() if _had_ended(call, changed)}
 
     @property
     def needs_text(self) -> bool:
         """Can the changed lines tell more than `whole`?"""
         only_an_edit = len(self._suspects) == 1 and self._suspects[0].step.kind is Kind.EDIT
-        return not only_an_edit and any(suspect.has_text for suspect in self._suspects)
+        if only_an_edit and not self._ended:
+            return False
+        return any(suspect.has_text for suspect in self._suspects)
 
     def may_be_a_reset_or_pop(self, finding: Finding) -> bool:
         """May a step of Git have made the change, although another step of the call writes the file too?"""
@@ -176,14 +191,18 @@ class Inquiry:
         return (pops or is_unproven) and self._may_be_from_git
 
     def whole(self) -> Finding:
-        return evidence.without_text(self._suspects)
+        """Judge the change as one piece, without its text."""
+        running = [suspect for suspect in self._suspects if not self._had_ended(suspect)]
+        if self._changed.is_deleted and not running:
+            return evidence.without_text(self._suspects)
+        return evidence.without_text(running)
 
     def shares(self, old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[Finding, Sequence[bytes]]]:
         """For each writer its strongest finding, and the file after its lines and those of the writers before it."""
         suspects = self._suspects
         if self._changed.clean:  # a script quotes the lines that it wrote, but somebody else has discarded them
             suspects = [suspect for suspect in suspects if not suspect.is_done]
-        pieces = evidence.pieces(old, new, suspects)
+        pieces = [self._unless_too_late(piece) for piece in evidence.pieces(old, new, suspects)]
         strongest: dict[tuple[tuple[str, ...], bool], Finding] = {}
         for piece in sorted(pieces, key=lambda piece: piece.finding.evidence):
             strongest[self._party(piece.finding)] = piece.finding
@@ -205,6 +224,22 @@ class Inquiry:
             doubt = doubts[0] if all(doubts) else ""
             return Cause(Writer(agents, "background", doubt=doubt), reason=running[0].call.reason)
         return Cause()
+
+    def _had_ended(self, suspect: Suspect) -> bool:
+        return (suspect.agent, suspect.call) in self._ended
+
+    def _unless_too_late(self, piece: Piece) -> Piece:
+        """Take a piece away from a call that had ended, unless the call's text has it."""
+        finding = piece.finding
+        if finding.evidence < Evidence.WORDS and any(map(self._had_ended, finding.suspects)):
+            return Piece(piece.hunk, self.whole())
+        return piece
+
+    def _is_timing_unclear(self, suspect: Suspect) -> bool:
+        """May the change be from before or after the suspect's call?"""
+        if self._had_ended(suspect):  # a deletion, which has no time of its own
+            return suspect.standing < Evidence.TARGET
+        return self._calls[suspect.agent, suspect.call].unsynced
 
     def _party(self, finding: Finding) -> tuple[tuple[str, ...], bool]:
         """Equal for the findings that give the same writer."""
@@ -242,6 +277,8 @@ class Inquiry:
     def _doubt_about(self, finding: Finding) -> str:
         if finding.evidence >= Evidence.WORDS or not finding.suspects:
             return ""
+        if all(map(self._is_timing_unclear, finding.suspects)) and not self._changed.ignored:
+            return finding.suspects[0].step.name or "a tool"
         # The agent's steps with weaker evidence count too, such as a formatter after a pop.
         weaker = (suspect for suspect in self._suspects if Evidence.ANYTHING <= suspect.standing < finding.evidence)
         beside = (suspect for suspect in weaker if suspect.agent in finding.agents and not suspect.earlier)
@@ -323,6 +360,7 @@ class Inquiry:
             from_git=runs_git and self._may_be_from_git,
             by_hooks=only_commits and not doubt,
             began=last.began,
+            until=last.ended or self._changed.now,
         )
 
 
@@ -384,6 +422,14 @@ def _time_within(changed: Changed, call: Call) -> float:
     # An old stamp on a file that was unchanged when the call began: it was moved, or HEAD was.
     at = changed.now if changed.at < call.began - CLOCK_STEP_S and changed.synced >= call.synced > 0 else changed.at
     return at if at >= max(call.began, call.running_since or 0.0) - CLOCK_STEP_S else 0.0
+
+
+def _had_ended(call: Call, changed: Changed) -> bool:
+    """Was the file changed after the end of ``call``? A stamp from the future proves nothing."""
+    if not call.ended or not changed.is_dated:
+        return False
+    slack_s = _LATE_EDIT_S if call.reason == EDIT else _LATE_WRITE_S
+    return call.ended + slack_s < changed.at <= changed.now
 
 
 def _steps(call: Call, path: str) -> tuple[WritingStep, ...]:

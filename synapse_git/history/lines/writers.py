@@ -146,6 +146,7 @@ class Cause(NamedTuple):
     ``undoes_since``: the start of the undone turns, in Unix seconds. ``reverts_commit``: HEAD has what is undone.
     ``quoted``: the writer's call spells the new lines out. ``unnamed``: it does not name the file.
     ``stashes``: the ids of the stash entries that the call applies. ``began``: its start, in Unix seconds.
+    ``until``: the latest Unix time at which the call can have made the change; 0 without a call.
     ``from_git``: the call runs Git, and the new content is one of Git's objects. ``by_hooks``: see `Entry`.
     ``divide``: set where the changed lines can tell more. From the old and the new lines, it gives each writer's share.
     """
@@ -167,3 +168,4 @@ class Cause(NamedTuple):
     overwrites: bool = False
     undoes_since: float = 0.0
     reverts_commit: bool = False
+    until: float = 0.0

@@ -25,9 +25,10 @@ from synapse_git.history.recording.checkout.reading import Reading, may_be_from_
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.losses.destruction import is_destructive
+from synapse_git.history.storage import unrecorded_calls
 from synapse_git.history.storage.store import Store
 
-_KIND = "call"
+_KIND = unrecorded_calls.OPEN_CALL
 _JOBS = "jobs"
 # A call whose end never comes is given up after this time; the hooks that follow an edit, after the shorter one.
 _LONGEST_CALL_S = 3600.0
@@ -57,6 +58,8 @@ class Calls:
         self._lock = threading.RLock()
         decoder = msgspec.msgpack.Decoder(Call)
         self._open = {key: store.decode(decoder.decode, raw) for key, raw in store.facts(_KIND).items()}
+        # An earlier hub has died while it recorded these.
+        self._orphans = [call for call in self._open.values() if call.ended]
         self._decline_checks: dict[str, Callable[[], bool]] = {}
         self._jobs = _stored_jobs(store)
         self._last_edits: dict[str, float] = {}
@@ -106,6 +109,8 @@ class Calls:
             destructive,
             owners,
             partial(may_be_from_git, reading, tree.objects),
+            is_dated=reading.is_dated,
+            is_deleted=not reading.mode,
         )
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
@@ -167,9 +172,18 @@ class Calls:
                 if at >= began:
                     self._settle(call)
 
+    def close_orphans(self) -> None:
+        """Close the calls that an earlier hub was recording when it died. Call it once the checkouts are scanned."""
+        with self._lock:
+            while self._orphans:
+                call = self._orphans.pop()
+                if call in self._open.values():
+                    self.close(call)
+
     def expire(self) -> None:
+        """Close the calls whose end is overdue. One that has ended stays until it is recorded."""
         now = time.time()
-        for call in self.open():
+        for call in self.open(lambda call: not call.ended):
             if now - call.began > (_LONGEST_FOLLOW_UP_S if call.follow_up else _LONGEST_CALL_S):
                 self.close(call)
 

@@ -10,13 +10,13 @@ from msgspec.structs import replace
 
 from synapse_git.history.lines.line_matching import is_significant, unwrapped
 from synapse_git.history.lines.line_owners import FRESH, Undone
-from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.losses.earlier_writers import have_one_writer
 from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.losses.survival import Survival
-from synapse_git.history.storage import selection
+from synapse_git.history.storage import selection, turns
 from synapse_git.history.storage.records import Copy, Entry, FileState
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.git_objects import GITLINK
@@ -50,7 +50,7 @@ class Entries:
         if not draft.changed and not copied_late:
             return None
         entry = Entry(
-            at=time.time(),
+            at=self._time_of(cause),
             writer=cause.writer if draft.changed or not state else min(state.ownership.owners),
             call=cause.call,
             reason=cause.reason,
@@ -78,6 +78,17 @@ class Entries:
             elif _edits_persons_lines_away(draft):
                 entry = replace(entry, removal=True, deliberate=True, base=old.base)
         return Change(one.path, one.changed_at, entry, known)
+
+    def _time_of(self, cause: Cause) -> float:
+        """The present, unless the next prompt has overtaken the recording. An entry's time decides its turn."""
+        now = time.time()
+        if not cause.until:
+            return now
+        for agent in cause.writer.agents:
+            turn = turns.newest(self._store, agent)
+            if turn and turn.start > cause.until:
+                return cause.until
+        return now
 
     def _with_losses(self, entry: Entry, draft: Draft, old: FileState, *, put_back: bool) -> Entry:
         one, lost, survival = draft.reading, draft.undone, self._survival

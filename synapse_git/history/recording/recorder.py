@@ -139,6 +139,10 @@ class Recorder:
         """The files that are still to be copied."""
         return self.store.paths(self.id, FileSet.DUE)
 
+    def is_tracked_file_due(self) -> bool:
+        """Is one of HEAD's files still to be copied?"""
+        return any(self.tree.objects.entry(self.head, path) for path in self.due())
+
     def catch_up(self, due: Collection[str], cause_of: CauseOf) -> None:
         """Copy as many of these files as one pass may. Raises: CheckoutError."""
         if self.tree.exists() and refs.head(self.tree.git_dir) == self.head:
@@ -269,7 +273,7 @@ class Recorder:
         drafts = []
         for path, old in self.store.files(self.id).items():
             if not os.path.lexists(self.tree.full(path)):
-                reading = Reading(path, old, None, time.time(), ignored=old.ignored, clean=True)
+                reading = Reading(path, old, None, time.time(), ignored=old.ignored, clean=True, is_dated=False)
                 drafts.append(draft(reading, cause_of(reading), self.store.blobs, None, self._renames, names))
         git_returns = GitReturns(self.store, self.tree, self._stashes, self.head, self.head)
         if drafts:

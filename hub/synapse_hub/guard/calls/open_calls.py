@@ -153,6 +153,9 @@ class OpenCalls:
     def _abandon(self, keys: Collection[_Key], *, interrupted: bool = False) -> None:
         self._look_for_processes([call for key in keys if (call := self._calls.get(key))])
         for key in keys:
+            known = self._calls.get(key)
+            if known and known.is_being_recorded():
+                continue  # a hook that waited here past its deadline could end the agent's next turn
             with self._closing(key) as call:
                 call.abandon(user_hooks_ran=top(key[0]) in self._batching, interrupted=interrupted)
 

@@ -19,6 +19,7 @@ from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import worktree_tips
 from synapse_git.history.storage.worktree_tips import WorktreeTip
+from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks.call_checks import CallChecks
 from synapse_hub.guard.calls.checks.commit_hooks import CommitHooks
@@ -41,6 +42,7 @@ from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
 from synapse_hub.guard.sessions.registry import top
@@ -50,6 +52,7 @@ from synapse_hub.guard.work import sync_points
 _TWIN_S = 2.0
 # A command that needs no permission and has shown no process for this long was over before anybody looked.
 _UNSEEN_S = 5.0
+_BRIEF_RECORDING_S = 1.0
 
 
 @dataclass(frozen=True)
@@ -80,7 +83,10 @@ class _Opening(NamedTuple):
 
 
 class ToolCall:
-    """Methods may raise `SynapseError` and `OSError`. The call then counts as unchecked."""
+    """Checks a tool call before it runs, and records what it wrote.
+
+    Methods may raise `SynapseError` and `OSError`. The call then counts as unchecked.
+    """
 
     def __init__(self, stages: CallStages, agent: str, call_id: str) -> None:
         self.agent = agent
@@ -140,16 +146,14 @@ class ToolCall:
             try:
                 synced_at = self._sync(places, intent)
             except CheckoutError:
-                # Claims protect files without a history too, so the call passes as unchecked only after those checks.
-                stages.checks.check(run, intent, approval, synced_at=0.0)
-                self._claim(run, intent, shared=())
+                self._begin_unsynced(run, places, intent, approval)
                 raise
             reach = stages.checks.check(run, intent, approval, synced_at)
             stages.shared_files.check(self.agent, shared, intent, event)
             self._claim(run, intent, shared)
             running = approval.conclude()
             self._kept_edits = reach.kept_edits if approval.prompt else None
-            if intent.may_write:
+            if intent.may_write and not self.has_ended:  # after a timeout, the call may be over by now
                 if more := [here for here in reach.places if here not in places]:
                     self._sync(more, intent)
                 self._open(
@@ -193,6 +197,14 @@ class ToolCall:
             for opening in openings:
                 self._open(*opening._replace(synced_at=synced_at))
 
+    def is_being_recorded(self) -> bool:
+        """Is another thread busy with the end of this call? Waits a moment for it, which is enough for most calls."""
+        if not self._ending.acquire(timeout=_BRIEF_RECORDING_S):
+            return True
+        self._ending.release()
+        return False
+
+    @git.deadline(None)
     def abandon(self, *, user_hooks_ran: bool = False, interrupted: bool = False) -> None:
         """No hook will report the end. A call that is known to have run ends now, and what still runs is a job.
 
@@ -283,6 +295,20 @@ class ToolCall:
             return self._sync(places, intent)
         return began
 
+    def _begin_unsynced(
+        self, run: HookRun, places: Sequence[Checkout], intent: Intent, approval: ApprovalBeforeCall
+    ) -> None:
+        """The history is broken, or still busy with a large change. The call may pass as unchecked."""
+        with suppress(CheckoutError), git.deadline(None):
+            self._open(run, places, intent, synced_at=0.0)
+        try:  # claims protect files without a history too
+            self._stages.checks.check(run, intent, approval, synced_at=0.0)
+            self._claim(run, intent, shared=())
+        except Objection:
+            with suppress(CheckoutError):
+                self._record.abandon(user_hooks_ran=False)
+            raise
+
     def _claim(self, run: HookRun, intent: Intent, shared: Sequence[SharedFile]) -> None:
         """Only an edit claims beforehand. What a command really writes is known afterwards. Raises: Objection."""
         if intent.is_edit:
@@ -312,7 +338,9 @@ class ToolCall:
 
     # ---- after the tool ----
 
+    @git.deadline(None)
     def _settle(self, run: HookRun, *, goes_on: bool = False) -> None:
+        """The hook's deadline limits only its answer. What is not recorded here would count as the person's."""
         stages, event = self._stages, run.event
         intent = self._intent if self._intent and event.command else without_command(event)
         edited = run.checkouts.locate(intent.edits)

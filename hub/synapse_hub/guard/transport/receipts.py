@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -15,9 +16,13 @@ log = logging.getLogger("synapse_hub")
 
 
 class Receipt:
-    """The actions that follow once one answer is delivered. If it never is, there is nothing to roll back."""
+    """The actions that follow once one answer is delivered. If it never is, there is nothing to roll back.
+
+    ``arrived_at``: when the hook's request came, in Unix seconds.
+    """
 
     def __init__(self) -> None:
+        self.arrived_at = time.time()
         self._actions: list[Callable[[], object]] = []
         self._hook_pid = 0
         self._is_cancelled = False

@@ -43,6 +43,7 @@ class Reading:
 
     ``raw``: the content, if it was read; ``stored``: the same as Git would store it. ``pending``: see `FileState`.
     ``private``, ``fingerprint``: see `Copy`. ``nested_in``: the directory above it that has become a repository.
+    ``is_dated``: False if nothing tells when it changed, so that ``changed_at`` is the time of this reading.
     """
 
     path: str
@@ -61,6 +62,7 @@ class Reading:
     private: tuple[int, ...] = ()
     fingerprint: bytes = b""
     nested_in: str = ""
+    is_dated: bool = True
 
     @property
     def base_key(self) -> str:
@@ -131,7 +133,7 @@ class Reader:
         if found and self._letter_case and self._letter_case.spelled(path) != path:
             found = None
         if found and stat.S_ISDIR(found.st_mode):
-            return self._directory(Reading(path, old, base, time.time()))
+            return self._directory(Reading(path, old, base, time.time(), is_dated=False))
         if found is None or not (stat.S_ISREG(found.st_mode) or stat.S_ISLNK(found.st_mode)):
             changed_at = uncommitted.directory_changed_at(os.fsencode(full))
             return Reading(path, old, base, changed_at, nested_in=self._repository_above(path) if old else "")

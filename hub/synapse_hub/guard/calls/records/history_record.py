@@ -9,14 +9,17 @@ from collections.abc import Callable, Iterator, Sequence
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
+from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.recording.by_git import carried_lines
+from synapse_git.history.storage import unrecorded_calls
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.intent import call_kinds
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.work import real_directories
 from synapse_hub.guard.work.named_paths import relative, resolved
 from synapse_hub.guard.work.sync_points import by_repository
@@ -34,7 +37,10 @@ def stored_calls(histories: Histories) -> Iterator[tuple[RepositoryHistory, Call
 
 
 class HistoryRecord:
-    """Methods may raise `CheckoutError`. ``was_declined``: tells whether the person has said no to the call."""
+    """Opens and closes one call in the histories of its repositories. Methods may raise `CheckoutError`.
+
+    ``was_declined``: tells whether the person has said no to the call.
+    """
 
     def __init__(self, histories: Histories, agent: str, call_id: str, was_declined: Callable[[], bool]) -> None:
         self._histories = histories
@@ -46,7 +52,10 @@ class HistoryRecord:
     def open(
         self, places: Sequence[Checkout], intent: Intent, event: AgentEvent, synced_at: float, usual: Sequence[str]
     ) -> None:
-        """``synced_at``: when the sync point before the call began. ``usual``: the agent's checkouts."""
+        """Store the call as open, so that changes from now on may be attributed to it.
+
+        ``synced_at``: when the sync point before it began, 0 if that failed. ``usual``: the agent's checkouts.
+        """
         histories = by_repository(self._histories, places)
         worktrees = [root for history in histories for root in history.worktree_roots()]
         around = Surroundings(
@@ -59,7 +68,8 @@ class HistoryRecord:
         call = Call(
             self._id,
             self._agent,
-            time.time(),
+            # The hook may have timed out a moment ago, so that an unchecked call runs already.
+            time.time() if synced_at else receipts.current().arrived_at,
             intent.reason,
             _stored([*intent.named, *intent.unstashed]),
             intent.writes,
@@ -69,6 +79,7 @@ class HistoryRecord:
             scope=around.whole(steps),
             kind=call_kinds.of(intent),
             stashes=tuple(intent.stashes),
+            unsynced=not synced_at and not intent.is_edit,
         )
         for _, earlier in self._calls():  # the same input twice at once, without ids
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))
@@ -91,17 +102,22 @@ class HistoryRecord:
 
         ``jobs``: the processes that it has left running, each a PID and its start.
         """
+        ended = receipts.current().arrived_at
         repositories = by_repository(self._histories, places)  # after a restart, this loads the open calls
         calls = self._calls()
         if not calls and intent.edits:
-            began = time.time() - _UNANNOUNCED_S
+            began = ended - _UNANNOUNCED_S
             unannounced = Call(self._id, self._agent, began, EDIT, _stored(intent.edits), exact=event.exact)
             calls = [(history, unannounced) for history in repositories]
+        may_write_source = bool(intent.named) or intent.writes == "anything"
+        if intent.commands and may_write_source and not (calls or self._was_opened):  # its check broke off
+            for history in repositories:
+                unrecorded_calls.note_failure(history.store, self._agent, ended)
         if not calls:
             _sync_if_cheap(repositories)
         written = [os.fsdecode(path) for _, call in calls for path in call.named]
         for history, call in calls:
-            ran = replace(call, running_since=max(call.began, time.time() - event.ran_s))
+            ran = replace(call, running_since=max(call.began, ended - event.ran_s), ended=ended)
             if jobs:
                 history.calls.add_job(ran, jobs, _job_began(ran, event))
             written += _record_and_close(history, ran, repositories.get(history, ()), follow_ups=event.follow_ups)
@@ -157,20 +173,26 @@ def _record_and_close(
     """
     named = [*map(os.fsdecode, call.named)]
     follow_up = None
+    call = replace(call, ended=call.ended or time.time())
     history.calls.put(call)
     try:
         if call.reason == EDIT:
             for watched in history.checkouts():
                 if paths := relative(watched.root, named):
                     watched.sync_files(paths)
-            if follow_ups:
+            # Once the hook has timed out, the user's hooks are over too, and the next change may be a save.
+            if follow_ups and time.time() < call.ended + AGENT_CHECK_DEADLINE_SECONDS:
                 follow_up = Call(f"{call.id}+", call.agent, time.time(), EDIT, call.named, follow_up=True)
         else:
             roots = (history.checkout(here).root for here in places)
             history.sync({root: relative(root, named) for root in roots})
+            history.finish_recording(call)
             if len(worktrees := [watched.recorder.id for watched in history.checkouts()]) > 1:
                 carried_lines.follow_call(history.store, worktrees, call.agent, call.began)
         written = history.calls.written_by(call)
+    except Exception:
+        unrecorded_calls.note_failure(history.store, call.agent, call.ended)
+        raise
     finally:
         history.calls.close(call, follow_up)
     if call.reason != EDIT:

@@ -1,0 +1,48 @@
+"""Wait until the hub has recorded a large change, which can take longer than the agent's hook waits for it."""
+
+from __future__ import annotations
+
+import os
+import time
+from contextlib import suppress
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.client import hub_client
+from synapse_git.history.storage import unrecorded_calls
+from synapse_git.history.storage.store import Store
+
+# Most calls are recorded within this time, and are not worth a message.
+_SILENT_S = 1.0
+_POLL_S = 0.05
+_RETRY_S = 0.3
+_TIMEOUT_S = 600.0
+
+
+def wait(context: Context, store: Store, root: str) -> None:
+    """Wait for the calls that have ended by now, and say so. Raises: CheckoutError, after ten minutes."""
+    began = time.time()
+    has_told = False
+    while (ended := unrecorded_calls.pending_since(store)) and ended <= began:
+        if time.time() < ended + _SILENT_S:
+            time.sleep(_POLL_S)
+            continue
+        if time.time() > began + _TIMEOUT_S:
+            raise CheckoutError("the hub is still recording an agent's changes. Try again, or run: synapse-git doctor")
+        if not has_told and not context.json:
+            output.message("Waiting until an agent's latest changes are recorded…")
+            has_told = True
+        if not _is_hub_recording(context, root):
+            return
+        time.sleep(_RETRY_S)
+
+
+def _is_hub_recording(context: Context, root: str) -> bool:
+    """Ask the hub for a sync point. False if none runs or it fails, since then nobody may ever close the call."""
+    target = f"/v2/history?root={texts.percent_encoded(repo_paths.from_bytes(os.fsencode(root)))}"
+    with suppress(HubUnreachable, Refused):
+        answer = hub_client.ask_running(context.hub, target, _TIMEOUT_S)
+        return bool(answer and answer.document["recording"])
+    return False

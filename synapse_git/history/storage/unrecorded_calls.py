@@ -1,0 +1,46 @@
+"""Tool calls whose changes are missing from the history: their recording is still running, or it has failed.
+
+Times are in Unix seconds. Functions may raise `HistoryError`.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.turns import Turn
+
+OPEN_CALL = "call"
+_FAILED_CALL = "unrecorded call"
+
+
+class _CallEnd(msgspec.Struct):
+    """The one field of a stored `file_writers.Call` that is needed here. Commands do not load that module."""
+
+    ended: float = 0.0
+
+
+def pending_since(store: Store) -> float | None:
+    """When the oldest call ended that is still being recorded. None if there is no such call."""
+    decoder = msgspec.msgpack.Decoder(_CallEnd)
+    ends = []
+    for raw in store.facts(OPEN_CALL).values():
+        if ended := store.decode(decoder.decode, raw).ended:
+            ends.append(ended)
+    return min(ends, default=None)
+
+
+def note_failure(store: Store, agent: str, at: float) -> None:
+    """Remember that a call which ``agent`` was running at that time could not be recorded."""
+    session = agent.partition(SUBAGENT)[0]
+    store.put_fact(_FAILED_CALL, f"{session}{SUBAGENT}{at}", msgspec.msgpack.encode(at))
+
+
+def has_failed(store: Store, turn: Turn) -> bool:
+    """Has the recording of a call in this turn failed? Its changes may then count as the person's."""
+    decoder = msgspec.msgpack.Decoder(float)
+    for raw in store.facts_with_prefix(_FAILED_CALL, f"{turn.agent}{SUBAGENT}"):
+        if turn.start <= store.decode(decoder.decode, raw) < turn.end:
+            return True
+    return False
