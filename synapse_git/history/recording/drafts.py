@@ -209,7 +209,7 @@ def _replaced_settings(one: Reading, owned: Owned, new: Content, cause: Cause, r
     changed_lines = sum(hunk.size for hunk in gone)
     is_wholesale = changed_lines > 1 or changed_lines == sum(hunk.size for hunk in hunks)
     by_script = is_wholesale and cause.writer.how == "probably"
-    if by_script or (reader and reader.is_copy_of_a_committed_sibling(one)):
+    if by_script or (reader and reader.is_copy_of_a_template(one)):
         return [hunk for hunk in gone if hunk.size]
     return []
 

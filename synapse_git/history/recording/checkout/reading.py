@@ -15,7 +15,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED
 from synapse_git.base.files import open_file
 from synapse_git.history.recording.checkout import fingerprints
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
-from synapse_git.history.storage import selection
+from synapse_git.history.storage import selection, templates
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState, Stamp
 from synapse_git.repo import checkout, refs, uncommitted
@@ -290,9 +290,14 @@ class Reader:
         """Whether that counts depends on ``core.fileMode`` and ``core.symlinks``, so Git is asked."""
         return one.base is not None and one.base.mode != git_mode(one.mode) and has_content(one.base, one.stored)
 
-    def is_copy_of_a_committed_sibling(self, one: Reading) -> bool:
-        siblings = self._tree.objects.directory(self._head, one.path.rpartition("/")[0]).values()
-        return bool(siblings) and _git_id(one.raw or b"", like=self._head) in {entry.id for entry in siblings}
+    def is_copy_of_a_template(self, reading: Reading) -> bool:
+        """Does the file equal one beside it, in HEAD or on disk, that Git does not ignore?"""
+        content = reading.raw or b""
+        committed = self._tree.objects.directory(self._head, reading.path.rpartition("/")[0]).values()
+        if committed and _git_id(content, like=self._head) in {entry.id for entry in committed}:
+            return True
+        sources = templates.identical_siblings(self._tree.root, reading.path, content)
+        return bool(sources and sources - self._tree.ignored(sources))
 
     def base_content(self, one: Reading) -> bytes | None:
         """None if HEAD has no file there, or a very large one."""
