@@ -83,6 +83,24 @@ def _caller(session: str, env: Mapping[str, str], pid: int) -> str:
     return foreground.pop() if len(foreground) == 1 else session
 
 
+def possible_callers(env: Mapping[str, str]) -> set[str]:
+    """Those of a session and its subagents whose open calls may have started this process."""
+    session = "" if env.get("SYNAPSE_AGENT") else _session_of(env, 0)
+    if not session:
+        return set()
+    calls = running_calls.of(env, session)
+    agents = {call.agent for call in calls}
+    if len(agents) < 2:
+        return agents
+    known = _read(_folder(env), session) or AgentSession(session)
+    lines, _ = running_calls.command_lines(os.getpid(), known.pid)
+    if matches := running_calls.matches(calls, lines):
+        return {call.agent for call in matches}
+    if not _caller(session, env, 0):
+        return set()
+    return {call.agent for call in calls if not call.background}
+
+
 def _is_typed(session: AgentSession, pids: Sequence[int], env: Mapping[str, str], *, has_open_call: bool) -> bool:
     """Has the person typed the command of ``pids``? The last of them is a child of the agent's program."""
     from synapse_git.agents import agent_tasks  # few commands get here
@@ -165,6 +183,11 @@ def is_session(name: str) -> bool:
     is_number = suffix.isascii() and suffix.isdigit()
     is_digest = len(suffix) == _DIGEST_LENGTH and set(suffix) <= set("0123456789abcdef")
     return (harness in PROGRAMS or harness == _WITHOUT_HOOKS) and (is_number or is_digest or suffix == "unidentified")
+
+
+def is_mcp_agent(name: str) -> bool:
+    """Did we generate ``name`` for an agent that uses our MCP server?"""
+    return name.startswith(f"{_WITHOUT_HOOKS}-") and is_session(name)
 
 
 def acts_for(agent: str, other: str) -> bool:

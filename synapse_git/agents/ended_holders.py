@@ -22,6 +22,9 @@ def advice(env: Mapping[str, str], problem: Mapping[str, Any]) -> list[str]:
     for conflict in problem.get("conflicts") or ():
         holder = str(conflict["owner"])
         if has_ended(env, holder):
-            release = f"synapse-git release --agent {texts.shell(holder)} -t {texts.shell(conflict['task_id'])}"
+            # A forced release keeps the checkpoint. The epoch protects a successor who has followed this advice first.
+            release = f"synapse-git release -t {texts.shell(conflict['task_id'])} --force --reason ended"
+            if "epoch" in conflict:
+                release += f" --epoch {int(conflict['epoch'])}"
             lines.append(f"The session {texts.said(holder)} has ended. To release its claim:  {release}")
     return [*dict.fromkeys(lines)][:_MAX_NAMED]

@@ -11,6 +11,7 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import dropwhile
 from typing import NamedTuple
 
 from synapse_git.base import files, hub_process, processes, versioned_files
@@ -96,14 +97,32 @@ def ancestry(pid: int, agent_pid: int) -> tuple[list[int], bool]:
 
 def best_match(calls: Sequence[RunningCall], lines: Sequence[Sequence[str]]) -> RunningCall | None:
     """The call whose command started the processes with these command lines, if their words tell. Pure."""
-    processes_words = [words for line in lines if (words := _words(" ".join(line)))]
+    return next(iter(matches(calls, lines)), None)
+
+
+def matches(calls: Sequence[RunningCall], lines: Sequence[Sequence[str]]) -> list[RunningCall]:
+    """All calls that may have started the processes with these command lines, the likeliest first. Pure."""
+    running = [words for line in lines if (words := _words(" ".join(line)))]
     commands = [(words, call) for call in calls if (words := _words(call.command))]
+    commands.sort(key=lambda pair: (len(pair[0]), -pair[1].began))
     # A shell has the whole command in its arguments, unless it has replaced itself with the last program.
-    whole = [(words, call) for words, call in commands if any(_within(words, one) for one in processes_words)]
-    partly = [(words, call) for words, call in commands if any(_within(one, words) for one in processes_words)]
-    if whole:
-        return max(whole, key=lambda pair: (len(pair[0]), pair[1].began))[1]
-    return min(partly, key=lambda pair: (len(pair[0]), -pair[1].began))[1] if partly else None
+    whole = [(words, call) for words, call in commands if any(_within(words, line) for line in running)]
+    found = [call for words, call in whole if len(words) == len(whole[-1][0])]
+    # Only the outermost process can be what is left of a shell.
+    typed = [_as_typed(line) for line in (lines[-1:] if found else lines)]
+    for words, call in commands:
+        if call not in found and any(line and _within(line, words) for line in typed):
+            found.append(call)
+    return found
+
+
+def _as_typed(line: Sequence[str]) -> list[str]:
+    """The words of a command line. A Python script shows with its interpreter and its folder, which nobody typed."""
+    if len(line) > 1 and os.path.basename(line[0]).lower().startswith("python"):
+        arguments = list(dropwhile(lambda word: word.startswith("-"), line[1:]))
+        if arguments and os.path.isabs(arguments[0]):
+            line = [os.path.basename(arguments[0]), *arguments[1:]]
+    return _words(" ".join(line))
 
 
 def _words(text: str) -> list[str]:

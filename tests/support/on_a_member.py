@@ -14,7 +14,9 @@ _ALWAYS = (
     "tests/hub/guard/calls/checks/test_line_claims.py",
     "tests/hub/guard/calls/test_three_agents.py",
     "tests/hub/guard/claims/test_discarded_work.py",
+    "tests/hub/guard/claims/test_handoff.py",
     "tests/hub/guard/work/test_adoption.py",
+    "tests/invariants/test_command_line_model.py",
 )
 _IN_THE_LONG_FORM = (
     "tests/changes/test_worktrees.py",

@@ -113,6 +113,7 @@ ROUTES: Rows = (
 # These need the listeners, which in turn serve the app, so `add_host_routes` adds them afterwards.
 HOST_ROUTES: tuple[tuple[str, str, Callable[[Host, Services, Request], Awaitable[Response]]], ...] = (
     ("POST", "/v2/hooks", hooks.ask),
+    ("POST", "/v2/tell_names", hooks.tell_names),
     ("GET", "/v2/history", worktrees.history),
     ("POST", "/v2/recoveries", recoveries.announce),
     ("GET", "/v2/conflicts", conflicts.predicted),

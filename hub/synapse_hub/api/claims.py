@@ -56,9 +56,9 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
         if requests.peer(request) or not services.team.settings.namespaces:
             return await decide(services, request, command)
         await services.claims.confirmed()
-        if isinstance(command, HandOff) and (refusal := typed_claims.refusal_of_handoff(services, command)):
-            return responses.problem(refusal, services.hub.state.seq, services.hub.now())
-        if isinstance(command, TakeClaim):
+        if isinstance(command, HandOff):
+            response = await _hand_off_in_team(services, request, command, decide)
+        elif isinstance(command, TakeClaim):
             response = await _claim_in_checkout(services, request, command, decide)
         else:
             response = await decide(services, request, command)
@@ -89,6 +89,18 @@ def decided(verb: str, kind: type[TaskCommand]) -> Handler:
         return responses.of(answered, headers, hub_id=services.hub.hub_id)
 
     return handler
+
+
+async def _hand_off_in_team(services: Services, request: Request, command: HandOff, decide: _Decide) -> Response:
+    """Have a handoff decided, and settle the claims that only this machine knows."""
+    await services.peer_feeds.wait_for_news(command.namespace)
+    if refusal := typed_claims.refusal_of_handoff(services, command):
+        return responses.problem(refusal, services.hub.state.seq, services.hub.now())
+    task = services.claims.state().claims.get((command.namespace, command.task_id))
+    response = await decide(services, request, command)
+    if task and task.owner == command.agent and response.status_code == 200:
+        await services.claims.end_holds_within(task)
+    return response
 
 
 async def _claim_in_checkout(services: Services, request: Request, command: TakeClaim, decide: _Decide) -> Response:
@@ -171,7 +183,10 @@ async def claims(services: Services, request: Request) -> Response:
     page = heapq.nsmallest(most + 1, found)
     documents = [found[key].document() | {"hub_id": _granted_by(services, key)} for key in page[:most]]
     following = write_cursor(page[most - 1]) if len(page) > most else None
-    return responses.document({"claims": documents, "next": following}, state.seq, now)
+    listing = {"claims": documents, "next": following}
+    if state.retained((wanted.get("namespace", ""), wanted.get("task_id", ""))) is not None:
+        return responses.document(listing | {"checkpoint_kept": True}, state.seq, now)
+    return responses.document(listing, state.seq, now)
 
 
 def _granted_by(services: Services, key: TaskKey) -> str:

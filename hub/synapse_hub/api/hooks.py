@@ -9,8 +9,9 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
 from synapse_git.client import hook_protocol
-from synapse_hub.api import responses
+from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
+from synapse_hub.core.commands import Body
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_own_thread
 
@@ -29,3 +30,16 @@ async def ask(host: Host, _: Services, request: Request) -> Response:
         receipt.cancel()
     body = told.encode("utf-8", "surrogateescape")
     return PlainTextResponse(body, headers=responses.HEADERS, background=after_sending)
+
+
+class NamesBody(Body, frozen=True):
+    """The agents that may have typed one command."""
+
+    agents: tuple[str, ...]
+
+
+async def tell_names(host: Host, services: Services, request: Request) -> Response:
+    """``POST /v2/tell_names``: have each agent's next hook tell it its name."""
+    body = await requests.read(request, NamesBody)
+    await in_own_thread(host.hooks.tell_names, body.agents)
+    return responses.document({}, services.hub.state.seq, services.hub.now())

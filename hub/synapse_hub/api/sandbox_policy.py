@@ -23,7 +23,7 @@ _POSTS = frozenset(
     f"/v2/{name}"
     for name in (
         *("ping", "guard", "claim", "release", "task_update", "handoff", "checkpoint", "heartbeat"),
-        *("messages", "ack", "notes", "resources", "resources/withdraw"),
+        *("messages", "ack", "notes", "resources", "resources/withdraw", "tell_names"),
     )
 )
 _TARGET = re.compile(r"/v2/[a-z_/]+(\?[!-~]*)?")

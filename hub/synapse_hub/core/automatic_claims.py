@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterable, Sequence
 
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import constants
-from synapse_git.base.repo_paths import ROOT, covers, from_wire
+from synapse_git.base.repo_paths import ROOT, covers, from_wire, upwards
 from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, comparable, tree_key
 from synapse_hub.core.commands import ClaimEdit, EndFinished, TakeClaim
-from synapse_hub.core.events import Event, extensions, made_from, released
+from synapse_hub.core.events import Event, ended, extensions, made_from
 from synapse_hub.core.grant_claim import decide_claim
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State, apply_all
@@ -105,9 +105,30 @@ def _passed_on(state: State, command: ClaimEdit, wanted: list[str], now: float) 
     return found
 
 
+def paths_within(claim: Claim, task: Claim) -> list[str]:
+    """The paths of an automatic ``claim`` that another claim, ``task``, covers too. Spelled as in `Claim.scope`."""
+    if not claim.task_id.startswith(constants.AUTOMATIC) or claim.key == task.key:
+        return []
+    is_in_project = claim.namespace in (task.namespace, local_namespace(task.namespace))
+    if claim.tree != task.tree and (task.worktree or not is_in_project):
+        return []
+    scope = set(task.scope())
+    return [path for path in claim.scope() if scope.intersection(upwards(*comparable(task.worktree, [path])))]
+
+
+def merged_into(state: State, task: Claim, now: float) -> list[Event]:
+    """End the holder's automatic claims on the paths of ``task``, which protects those files from now on."""
+    events: list[Event] = []
+    for claim in sorted(state.owned(task.owner, now), key=lambda claim: claim.key):
+        if paths := paths_within(claim, task):
+            command = EndFinished(task=claim.key, paths=tuple(paths))
+            events += decide_end_finished(apply_all(state, events), command, now).events
+    return events
+
+
 def _narrowed(state: State, claim: Claim, left: tuple[str, ...], now: float) -> Sequence[Event]:
     if not left:
-        return [released(claim, now)]
+        return [ended(claim, now)]
     return decide_claim(state, made_from(claim, TakeClaim, agent=claim.owner, epoch=None, paths=left), now).events
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -11,6 +12,13 @@ from synapse_git.base.repo_paths import ROOT, WirePath, fold, from_wire
 
 TaskKey = tuple[str, str]
 TreeKey = tuple[str, str]
+
+
+class Giver(msgspec.Struct, frozen=True, gc=False):
+    """An earlier holder that has handed a task over, and the paths that the task had then."""
+
+    owner: str
+    paths: tuple[WirePath, ...]
 
 
 class Claim(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -35,17 +43,21 @@ class Claim(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     checkpoint: Any = None
     # Taken away, but not given to others until the hub it came through knows.
     revoked: bool = False
+    # The holder may edit and commit their uncommitted lines.
+    givers: tuple[Giver, ...] = ()
 
     @property
     def key(self) -> TaskKey:
+        """What identifies its task."""
         return (self.namespace, self.task_id)
 
     @property
     def tree(self) -> TreeKey:
+        """The tree in which it excludes other claims."""
         return tree_key(self.namespace, self.worktree)
 
     def live(self, now: float) -> bool:
-        """Spec: INV-LL-1. At its expiry a lease is over."""
+        """Is the lease still running? At its expiry it is over. Spec: INV-LL-1."""
         return self.lease_expires_at > now
 
     def wants_extension(self, now: float) -> bool:
@@ -56,10 +68,17 @@ class Claim(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         """The paths as they are compared in its tree, each once; the root where the whole tree is claimed."""
         return list(dict.fromkeys(comparable(self.worktree, [from_wire(path) for path in self.paths]))) or [ROOT]
 
+    def renamed(self, rename: Callable[[str], str]) -> Claim:
+        """The claim with its agents' names as another hub knows them."""
+        givers = tuple(Giver(rename(giver.owner), giver.paths) for giver in self.givers)
+        return msgspec.structs.replace(self, owner=rename(self.owner), givers=givers)
+
     def document(self) -> dict[str, Any]:
         """As it stands on the wire, without the hub's id."""
         told = msgspec.structs.asdict(self)
-        del told["principal"], told["ttl_s"]
+        del told["principal"], told["ttl_s"], told["givers"]
+        if self.givers:
+            told["givers"] = [{"owner": giver.owner, "paths": list(giver.paths)} for giver in self.givers]
         # Taken away, while its scope is not yet given to others.
         status = "revoked" if told.pop("revoked") else self.status
         return told | {"paths": list(self.paths), "status": status}

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import msgspec
 
+from synapse_git.agents.agent_names import related
 from synapse_git.base import texts
 from synapse_git.base.constants import MAX_CHECKPOINT_BYTES, REVOCATION_SECONDS
 from synapse_git.base.repo_paths import from_wire
-from synapse_hub.core import commands, refusals
-from synapse_hub.core.claim import Claim, peer_of
+from synapse_hub.core import automatic_claims, commands, refusals
+from synapse_hub.core.claim import Claim, Giver, peer_of
 from synapse_hub.core.events import (
     CheckpointSaved,
     ClaimGranted,
@@ -26,7 +27,9 @@ from synapse_hub.core.events import (
 from synapse_hub.core.grant_claim import decide_claim, in_the_way, no_room, not_held, stale, taken_away
 from synapse_hub.core.namespace_owners import forbidden, in_transit
 from synapse_hub.core.refusals import Conflict, Decided, Outcome, Refusal
-from synapse_hub.core.state import State, apply
+from synapse_hub.core.state import State, apply, apply_all
+
+_MAX_GIVERS = 16
 
 
 def decide_adopt(state: State, command: commands.AdoptClaim, now: float) -> Outcome:
@@ -46,7 +49,7 @@ def _as_it_was(event: Event, claim: Claim) -> Event:
     if not isinstance(event, ClaimGranted):
         return event
     checkpoint = event.claim.checkpoint if claim.checkpoint is None else claim.checkpoint
-    went_on = msgspec.structs.replace(event.claim, status=claim.status, checkpoint=checkpoint)
+    went_on = msgspec.structs.replace(event.claim, status=claim.status, checkpoint=checkpoint, givers=claim.givers)
     return msgspec.structs.replace(event, claim=went_on)
 
 
@@ -77,7 +80,9 @@ def decide_release(state: State, command: commands.ReleaseClaim, now: float) -> 
     held = _own(state, command, now)
     if isinstance(held, Refusal):
         return held
-    if command.force and peer_of(held.principal):
+    member = peer_of(held.principal)
+    # A member stops trusting its cached lease when it sends a request for the task.
+    if command.force and member and member != peer_of(command.agent):
         return _revoke(held, command, now)
     forced, why = command.force or held.revoked, command.reason_text
     event = event_from(ClaimReleased, held, now, by=command.agent, forced=forced, reason_text=why)
@@ -125,6 +130,8 @@ def decide_handoff(state: State, command: commands.HandOff, now: float) -> Outco
         return held
     if command.to == held.owner:
         return Refusal("INVALID_REQUEST", f"that agent holds task {held.task_id} already", "Name another one")
+    merged = automatic_claims.merged_into(state, held, now)
+    state = apply_all(state, merged)
     paths = tuple(from_wire(path) for path in held.paths)
     conflicts, over = in_the_way(state, command.to, held.namespace, held.worktree, paths, now, besides=held.key)
     if conflicts:
@@ -142,8 +149,16 @@ def decide_handoff(state: State, command: commands.HandOff, now: float) -> Outco
         version=0,
         granted_at=now,
         lease_expires_at=now + held.ttl_s,
+        givers=_givers(held, command.to),
     )
-    return Decided([*over, TaskHandedOff(at=now, giver=held.owner, claim=claim)], claim.document())
+    return Decided([*merged, *over, TaskHandedOff(at=now, giver=held.owner, claim=claim)], claim.document())
+
+
+def _givers(held: Claim, recipient: str) -> tuple[Giver, ...]:
+    """Whose lines the task takes along. A session and its subagents need no permission from each other."""
+    givers = dict.fromkeys([*held.givers, Giver(held.owner, held.paths)])
+    others = [giver for giver in givers if not related(giver.owner, recipient)]
+    return tuple(others[-_MAX_GIVERS:])
 
 
 def decide_checkpoint(state: State, command: commands.SaveCheckpoint, now: float) -> Outcome:

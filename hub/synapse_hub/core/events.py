@@ -139,7 +139,13 @@ def extensions(claims: Iterable[Claim], at: float) -> list[LeaseExtended]:
 
 
 def released(claim: Claim, now: float) -> ClaimReleased:
+    """End a claim that goes on elsewhere, with its checkpoint."""
     return event_from(ClaimReleased, claim, now, by=claim.owner)
+
+
+def ended(claim: Claim, now: float) -> ClaimReleased:
+    """End a claim that its holder has not released. A forced release keeps the checkpoint. Spec: INV-CR-3."""
+    return event_from(ClaimReleased, claim, now, by=claim.owner, forced=claim.checkpoint is not None)
 
 
 class GuardDenied(Evidence, frozen=True, tag="guard_denial"):
@@ -169,9 +175,13 @@ class GuardOverridden(Evidence, frozen=True, tag="guard_override"):
 
 
 class ForeignEditSeen(Evidence, frozen=True, tag="foreign_edit"):
-    """An edit of what another agent has claimed, which nothing stopped; ``agent`` '' is whoever it was."""
+    """An edit of what another agent has claimed, which nothing stopped; ``agent`` '' is whoever it was.
+
+    ``may_be_own``: the holder has no hooks that announce its edits, so this one raises no alarm.
+    """
 
     paths_total: int
+    may_be_own: bool = False
 
 
 class WorkLost(Evidence, frozen=True, tag="work_lost"):

@@ -38,13 +38,14 @@ class Seen(msgspec.Struct, frozen=True):
 class Finding(msgspec.Struct, frozen=True):
     """``agent`` changed a file in ``claim``: its holder, another agent, or `UNKNOWN`.
 
-    ``sure``: nothing that anybody may still say would change that.
+    ``sure``: nothing that anybody may still say would change that. ``may_be_own``: as in `ForeignEditSeen`.
     """
 
     seen: Seen
     claim: Claim
     agent: str
     sure: bool
+    may_be_own: bool = False
 
     @property
     def foreign(self) -> bool:
@@ -66,6 +67,7 @@ class Place(msgspec.Struct, frozen=True):
     """A checkout: who is at work in it. ``settled``: whoever made a change has said so by now.
 
     ``clock_ahead``: how far the wall clock is ahead of the one that leases run on. ``person``: the user's name.
+    ``edits_unannounced``: is this holder on this machine, and without hooks?
     """
 
     namespace: str
@@ -75,6 +77,7 @@ class Place(msgspec.Struct, frozen=True):
     settled: bool
     clock_ahead: float
     person: str = ""
+    edits_unannounced: Callable[[str], bool] = lambda _: False
 
 
 def find(place: Place, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator[Finding]:
@@ -116,7 +119,9 @@ def _judged(place: Place, seen: Seen, claim: Claim) -> Finding | None:
         return Finding(seen, claim, claim.owner, sure=True)
     agent = min(makers) if len(makers) == 1 else UNKNOWN
     # What was put back may come again, as a hook before a commit does it.
-    return Finding(seen, claim, agent, sure=place.settled or (agent != UNKNOWN and not seen.restored))
+    sure = place.settled or (agent != UNKNOWN and not seen.restored)
+    may_be_own = not makers and not seen.restored and place.edits_unannounced(claim.owner)
+    return Finding(seen, claim, agent, sure, may_be_own)
 
 
 def _has_hooks(agent: str) -> bool:
@@ -125,10 +130,10 @@ def _has_hooks(agent: str) -> bool:
 
 def evidence(place: Place, findings: Iterable[Finding]) -> list[RecordEvent]:
     """The commands that record the foreign ones of ``findings`` that are sure, one for each writer and holder."""
-    groups: dict[tuple[str, str], list[Finding]] = {}
+    groups: dict[tuple[str, str, bool], list[Finding]] = {}
     for finding in findings:
         if finding.foreign and finding.sure:
-            groups.setdefault((finding.agent, finding.claim.owner), []).append(finding)
+            groups.setdefault((finding.agent, finding.claim.owner, finding.may_be_own), []).append(finding)
     return [
         RecordEvent(
             ForeignEditSeen(
@@ -138,8 +143,9 @@ def evidence(place: Place, findings: Iterable[Finding]) -> list[RecordEvent]:
                 worktree=place.worktree,
                 paths=tuple(to_wire(one.seen.path) for one in found[:MAX_NAMED_CONFLICTS]),
                 paths_total=len(found),
+                may_be_own=may_be_own,
                 holders=tuple(dict.fromkeys(Holder(*one.claim.key, owner) for one in found))[:MAX_NAMED_CONFLICTS],
             )
         )
-        for (agent, owner), found in groups.items()
+        for (agent, owner, may_be_own), found in groups.items()
     ]

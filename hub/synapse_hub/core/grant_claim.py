@@ -132,17 +132,23 @@ def _scope(command: TakeClaim, held: Claim | None) -> tuple[str, tuple[str, ...]
                 "Name the paths to claim, or [] for the whole tree",
             )
         return command.worktree or "", command.paths
-    if command.worktree is not None and command.worktree != held.worktree:
+    worktree = held.worktree if command.worktree is None else command.worktree
+    # The recipient of a handoff may work in another checkout than the giver did.
+    follows_recipient = bool(held.givers) and worktree.startswith("wt:") and held.worktree.startswith("wt:")
+    if worktree != held.worktree and not follows_recipient:
+        release = f"synapse-git release -t {texts.shell(command.task_id)}"
+        if held.checkpoint is not None:
+            release += " --force --reason moved"  # a plain release would drop the checkpoint
         return Refusal(
             "INVALID_SCOPE",
             f"{command.task_id} is held in another tree, and a task has one tree at a time",
-            f"Release it first: synapse-git release -t {texts.shell(command.task_id)}, or claim under another task id",
+            f"Claim under another task id, or release it first: {release}",
         )
     kept = tuple(from_wire(path) for path in held.paths)
     if command.paths is None:
-        return held.worktree, kept
+        return worktree, kept
     if not command.add:
-        return held.worktree, command.paths
+        return worktree, command.paths
     united = tuple(sorted({*kept, *command.paths})) if kept and command.paths else ()
     if len(united) > constants.MAX_DECLARED_PATHS:
         return Refusal(
@@ -150,7 +156,7 @@ def _scope(command: TakeClaim, held: Claim | None) -> tuple[str, tuple[str, ...]
             f"{command.task_id} would hold {len(united)} paths and {constants.MAX_DECLARED_PATHS} is the limit",
             "Claim the directories above them",
         )
-    return held.worktree, united
+    return worktree, united
 
 
 def no_room(state: State, principal: str, now: float) -> Refusal | None:
@@ -197,6 +203,7 @@ def _granted(
         granted_at=now,
         lease_expires_at=now + ttl_s,
         checkpoint=previous.checkpoint if previous else state.retained((command.namespace, command.task_id)),
+        givers=held.givers if held and held.worktree == worktree else (),
     )
     cause = "renewed" if held else "taken_over" if lapsed else "new"
     answer = claim.document() | _let_go(held, claim)

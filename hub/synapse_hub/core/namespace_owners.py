@@ -90,6 +90,8 @@ def report_for_owner(
         return []
     route, body = "/v2/overrides", msgspec.structs.asdict(said)
     if isinstance(said, events.ForeignEditSeen):
+        if body.pop("may_be_own"):  # the owner would alarm the holder
+            return []
         route, body["tasks"] = "/v2/foreign_edits", [one.task_id for one in said.holders]
         del body["at"], body["holders"]
     else:

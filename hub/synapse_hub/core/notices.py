@@ -107,7 +107,7 @@ def _words(state: State, events: Sequence[Event]) -> Iterator[Word]:
                 yield from _conflict(state, event)
             case GuardOverridden():
                 yield from _override(state, event)
-            case ForeignEditSeen():
+            case ForeignEditSeen(may_be_own=False):
                 yield from _foreign(state, event)
             case ClaimRevoked() | ClaimReleased(forced=True) if event.by != event.owner:
                 yield from _takeover(state, event)
@@ -254,7 +254,15 @@ def _handover(state: State, event: TaskHandedOff) -> Word:
     )
     giver = _called(state, event.giver, claim.owner, claim.namespace)
     text = f"{giver} handed task {claim.task_id} ({_held(state, claim)}) over to you; you hold it now. {more}"
+    if claim.givers and _has_other_worktrees(state, claim):
+        text += f"\nIf you work in another worktree, move the claim there: {_again(claim)}"
     return claim.owner, "", text
+
+
+def _has_other_worktrees(state: State, claim: Claim) -> bool:
+    """Is it a claim in one checkout of a project that has several?"""
+    others = (place for place in state.worktrees.values() if place.worktree != claim.worktree)
+    return claim.worktree.startswith("wt:") and any(place.namespace == claim.namespace for place in others)
 
 
 def _expiry(state: State, over: Iterable[LeaseExpired], events: Sequence[Event]) -> Iterator[Word]:

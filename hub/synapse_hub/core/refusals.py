@@ -28,7 +28,7 @@ class Conflict(msgspec.Struct, frozen=True):
 
     def document(self) -> dict[str, Any]:
         claim = self.claim.document()
-        told = ("task_id", "namespace", "owner", "paths", "worktree", "lease_expires_at", "note")
+        told = ("task_id", "namespace", "owner", "paths", "worktree", "lease_expires_at", "note", "epoch")
         changed = {"changed": paths_to_wire(self.changed), "changed_total": self.changed_total}
         return {name: claim[name] for name in told} | changed | ({"quiet_s": self.quiet_s} if self.quiet_s else {})
 
@@ -83,7 +83,7 @@ def scope_conflict(agent: str, owner: str, path: str) -> Text:
 
 
 def handoff_conflict(to: str, task_id: str, owner: str) -> Text:
-    return f"{to} would get paths that {owner} holds", f"Let {owner} release task {task_id} first"
+    return f"{to} would get paths that {owner} holds", f"Let {owner} finish task {task_id} first"
 
 
 def not_owner(agent: str, task_id: str, owner: str) -> Text:

@@ -7,9 +7,9 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
-from synapse_git.base import hub_process
+from synapse_git.base import hub_process, texts
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.work.adoption import Outcome as AdoptionOutcome
@@ -98,7 +98,7 @@ class Hooks:
         running = RunningRecords(state_env)
         running.on_approval.append(line_claims.persons.note_approval)
         answers = GivenAnswers(sessions.env)
-        self._reports = LossReports(services.hub, checkouts, sessions, running.had_yes, answers.asked_about)
+        self._reports = LossReports(services.hub, checkouts, line_claims, running.had_yes, answers.asked_about)
         publisher = Publisher(services, event_loop, checkouts, self._reports, line_claims, self._follow_changes)
         self.histories = Histories(state, os.environ, publisher.publish)
         self.conflicts = ConflictWatch(
@@ -184,6 +184,14 @@ class Hooks:
                     one.wake()
                 return True
         return False
+
+    def tell_names(self, agents: Iterable[str]) -> None:
+        """Have the next hook of each agent say which name to pass, since a command could not tell who had typed it."""
+        for agent in filter(self._guard.sessions.has_hooks, agents):
+            option = f"--agent {texts.shell(agent)}"
+            self._guard.sessions.notices.add(
+                agent, f"synapse-git: if a command asked who you are, repeat it with {option}"
+            )
 
     def adopt(self, root: str, request: AdoptionRequest) -> AdoptionOutcome:
         """Not for the event loop. Raises: Rejected, SynapseError."""

@@ -23,7 +23,14 @@ async def judge(
     holders = (claim.owner for claim in services.claims.in_worktree(worktree))
     present = frozenset({*holders, *activity.present(moment)})
     place = Place(
-        namespace, worktree, present, activity, settled, clock_ahead=moment - now, person=agent_names.person()
+        namespace,
+        worktree,
+        present,
+        activity,
+        settled,
+        clock_ahead=moment - now,
+        person=agent_names.person(),
+        edits_unannounced=partial(_edits_unannounced, services),
     )
     findings = list(find(place, changes, claims_at(state, namespace, worktree, now)))
     own = {one.claim.key: one.claim for one in findings if isinstance(one.claim, Claim) and not one.foreign}
@@ -37,10 +44,17 @@ async def judge(
             if not finding.foreign and finding.claim.wants_extension(now):
                 services.forwarder.keep_alive(finding.claim.owner)
     foreign = [one for one in findings if one.foreign]
-    paths = {one.seen.path for one in foreign}
+    paths = {one.seen.path for one in foreign if not one.may_be_own}
     for one in changes:
         activity.changed(one.path, foreign=one.path in paths)
     for record in evidence(place, foreign):
         await services.transact(record)
         services.reports.send_soon()
     return foreign
+
+
+def _edits_unannounced(services: Services, holder: str) -> bool:
+    """Does ``holder`` work on this machine, without hooks?"""
+    if services.consent is None or services.consent.has_hooks(holder):
+        return False
+    return bool(services.claims.owned(holder)) and services.team.names.host(holder) == services.team.id

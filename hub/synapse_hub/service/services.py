@@ -44,6 +44,9 @@ class PersonsConsent(Protocol):
 
     def is_person(self, name: str) -> bool: ...
 
+    def has_hooks(self, agent: str) -> bool:
+        """Do tool hooks report what ``agent`` does?"""
+
     def may_ask(self, agent: str) -> bool: ...
 
     def unanswered(self, query: Question, paths: Sequence[str]) -> list[str] | None: ...

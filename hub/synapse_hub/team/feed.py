@@ -220,8 +220,8 @@ class Feed:
     def _claimed(self, peer: str, claim: Claim) -> Claimed:
         host = self._team.names.host(claim.owner)
         checkpoint = claim.checkpoint if host == peer else None
-        owner = self._team.names.told_to(peer, claim.owner)
-        return Claimed(host, msgspec.structs.replace(claim, owner=owner, principal="", checkpoint=checkpoint))
+        renamed = claim.renamed(lambda name: self._team.names.told_to(peer, name))
+        return Claimed(host, msgspec.structs.replace(renamed, principal="", checkpoint=checkpoint))
 
     def _letters(self, peer: str, state: State, after: int) -> Iterable[Message]:
         boxes = (box for name, box in state.mail.boxes.items() if name.startswith(f"{peer}/"))

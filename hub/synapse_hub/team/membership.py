@@ -455,7 +455,7 @@ def convert_owners(document: dict[str, Any], convert: Callable[[str], str]) -> d
         found["owner"] = convert(owner)
     if isinstance(claim := found.get("claim"), dict):
         found["claim"] = convert_owners(claim, convert)
-    for member in ("claims", "conflicts", "besides"):
+    for member in ("claims", "conflicts", "besides", "givers"):
         if isinstance(listed := found.get(member), list):
             found[member] = [convert_owners(one, convert) for one in listed]
     return found

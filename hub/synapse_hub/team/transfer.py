@@ -454,7 +454,7 @@ def _renamed(holdings: Holdings, names: Names, heir: str) -> Holdings:
         parts = name.split("/", length)
         return f"{principal('/'.join(parts[:length]))}/{agent(parts[-1])}"
 
-    claims = (replace(one, owner=agent(one.owner), principal=principal(one.principal)) for one in holdings.claims)
+    claims = (replace(one.renamed(agent), principal=principal(one.principal)) for one in holdings.claims)
     answers = (
         replace(one, sender=sender(one.sender), answer=convert_owners(one.answer, agent)) for one in holdings.answers
     )

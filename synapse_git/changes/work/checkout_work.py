@@ -7,7 +7,7 @@ import os
 import stat
 from collections.abc import Callable, Collection, Iterable, Sequence
 from fnmatch import fnmatchcase
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 from itertools import groupby
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -29,6 +29,7 @@ from synapse_git.repo import git, refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 if TYPE_CHECKING:
+    from synapse_git.changes.work.handed_work import HandedWork
     from synapse_git.history.recording.recorder import Recorder
 
 GIT = "git"
@@ -284,6 +285,7 @@ class Work:
         self.corrected_agents: Chosen | None = None
         self._uncorrected_agents: Chosen | None = None
         self.corrected_paths: set[str] = set()
+        self._handed: HandedWork | None = None
 
     @classmethod
     def of(cls, recorder: Recorder) -> Work:
@@ -306,6 +308,11 @@ class Work:
         """These writers have named ``paths``, which gives them the uncertain lines there. Nothing is stored."""
         self._takers |= dict.fromkeys(paths, names)
         self._takes_doubtful = with_doubtful
+
+    def take_handed(self, handed: HandedWork) -> None:
+        """Count the lines that came with a task as its recipient's. Nothing is stored."""
+        if handed.tasks:
+            self._handed = handed
 
     def take_corrections(self, chosen: Chosen) -> None:
         """Count the person's corrections of the chosen agents' lines as theirs. Nothing is stored.
@@ -410,6 +417,8 @@ class Work:
             entries = self.store.entries_of(self.worktree, path)
             ownership = replaced_lines.added_to(state, self._uncorrected_agents, self.store, entries)
             state = replace(state, ownership=ownership)
+        if self._handed:
+            state = replace(state, ownership=state.ownership.relabelled(partial(self._handed.writer, path)))
         state = self._relabelled(path, state)
         if doubt := self.taken_doubts.get(path):
             state = replace(state, ownership=doubt.applied_to(state.ownership))

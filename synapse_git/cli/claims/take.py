@@ -69,6 +69,7 @@ def claim(
             raise UsageError("--for-edit takes paths, and none of -t, --add and --shared")
         task, ttl = claiming.RESERVATION + os.urandom(4).hex(), ttl or AUTOMATIC_TTL_SECONDS
     here, agent = context.checkout, context.agent
+    context.check_caller()
     wanted = repo_paths.declare([name] if name else _located(context, "claim", paths))
     worktree_setup.ensure_listed(context, here)
     tree = NAMES_TREE if name else "" if shared or here.shares() else here.tree(create=True)
@@ -109,6 +110,9 @@ def claim(
         f"as {granted['owner']} until {output.until(granted, granted['now'])}\n"
         f"when done: {context.typed('release -t ' + texts.shell(granted['task_id']))}",
     )
+    if not context.json:
+        for line in output.checkpoint_hint(granted):
+            output.result(line)
     if not context.json and not name:
         for remark in (*_consequences(context, granted), *_doubts(context, here, wanted)):
             output.message(f"note: {remark}")

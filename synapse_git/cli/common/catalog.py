@@ -39,7 +39,7 @@ SECTIONS = {
     },
     "Claim and share": {
         "claim": Listing("claims.take", "Claim files or directories before you edit them."),
-        "release": Listing("claims.manage", "Release your claims."),
+        "release": Listing("claims.release", "Release your claims."),
         "team": Listing("admin.team", "Hear of conflicts with your colleagues' work, and share claims."),
     },
     "Test and branch": {

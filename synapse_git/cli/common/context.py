@@ -71,6 +71,20 @@ class Context:
         hub_client.Asker.agent = name
         return name
 
+    def check_caller(self) -> None:
+        """Refuse to guess which of several subagents has typed the command. Raises: Refused, HubUnreachable."""
+        if self.agent_option:
+            return
+        callers = agent_names.possible_callers(self.hub)
+        if len(callers) < 2:
+            return
+        self.command("/v2/tell_names", {"agents": sorted(callers)})
+        raise output.refused(
+            "",
+            "several agents of this session run this command at once, so it is not clear who you are",
+            "Nothing was changed. Repeat it with --agent NAME. A note after this call, or your next, has your name",
+        )
+
     @cached_property
     def hub(self) -> Mapping[str, str]:
         """The environment that leads to the hub which grants claims here. Raises: HubUnreachable, where none can be."""

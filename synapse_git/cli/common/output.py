@@ -119,7 +119,7 @@ def error(error: SynapseError, *, json: bool) -> None:
 
 
 def problem(reason: str, detail: str) -> dict[str, object]:
-    """A problem document like the hub's, for what no hub was asked. Without a code its ``reason`` is null."""
+    """Format a local error as the hub formats its own. Without a code its ``reason`` is null."""
     kind = f"urn:synapse-git:reason:{reason}" if reason else "about:blank"
     title = reason.replace("_", " ").capitalize() or "Not possible"
     return {"type": kind, "title": title, "reason": reason or None, "detail": detail}
@@ -134,6 +134,13 @@ def paths(claim: Claim, *, most: int = _NAMED) -> str:
     """What a claim covers; up to ``most`` paths are named."""
     spelled = path_display.spelling(claim.get("worktree", "")).all(claim["paths"])
     return listed(spelled, most=most) or ("the whole worktree" if claim["worktree"] else "the whole shared tree")
+
+
+def checkpoint_hint(claim: Claim) -> list[str]:
+    """A line that says how to read the task's checkpoint, if it has one."""
+    if claim.get("checkpoint") is None:
+        return []
+    return [f"this task has a checkpoint. To read it: synapse-git checkpoint --show -t {texts.shell(claim['task_id'])}"]
 
 
 def listed(names: Sequence[str], *, most: int = _NAMED) -> str:

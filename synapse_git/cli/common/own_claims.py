@@ -6,7 +6,7 @@ from typing import Any
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
-from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.constants import AUTOMATIC, COMMAND, NAMES_TREE
 from synapse_git.base.errors import Refused, UsageError
 from synapse_git.cli.common import other_hosts, output
 from synapse_git.cli.common.context import Context
@@ -49,10 +49,19 @@ def claims_here(context: Context) -> list[dict[str, Any]]:
     return [one for one in found if (one["worktree"] == tree if one["worktree"] else one["namespace"] == project)]
 
 
+def names_here(context: Context) -> list[dict[str, Any]]:
+    """The agent's claims on names in this project, which `claims_here` leaves out."""
+    here = context.checkout_if_any
+    if here is None:
+        return []
+    claims = hub_client.claims(context.hub, agent=context.agent)
+    return [claim for claim in claims if (claim["worktree"], claim["namespace"]) == (NAMES_TREE, here.namespace())]
+
+
 def _only_one(context: Context) -> Claim:
     """The only claim here that was made by name, else the only one of any kind."""
     _ = context.checkout
-    found = claims_here(context)
+    found = claims_here(context) or [claim for claim in names_here(context) if not claim["task_id"].startswith(COMMAND)]
     found = [one for one in found if not one["task_id"].startswith(AUTOMATIC)] or found
     if len(found) == 1:
         return found[0]
@@ -66,12 +75,24 @@ def not_yours(context: Context, task: str) -> Refused:
     """Why the agent has no claim on ``task``: another one has, or nobody."""
     other = claim_on(context, task) or other_hosts.claim_elsewhere(context, task)
     if other is None:
-        what = f"nobody holds task {task}"
-        return refused("NOT_HELD", what, "It was released, or it expired. See: synapse-git log")
+        return not_held(context, task)
     owner = other["owner"]
     fix = f"Ask {owner} for it: synapse-git send --to {texts.shell(owner)} TEXT"
-    if "host" not in other:
-        fix = f"If you are {owner}, add --agent {texts.shell(owner)}. Otherwise ask {owner}"
     if not agent_names.by_agent(context.env):
+        # Somebody who claims with --agent may have forgotten it this time.
+        may_be_caller = context.agent == agent_names.person(context.hub) and not agent_names.is_session(owner)
+        if may_be_caller and "host" not in other and other["checkpoint"] is None:
+            fix = f"If you are {owner}, add --agent {texts.shell(owner)}. Otherwise ask {owner}"
         fix += f". {texts.takeover(other)}"
     return refused("NOT_OWNER", f"task {task} is {owner}'s, not {context.agent}'s", fix, [other])
+
+
+def not_held(context: Context, task: str) -> Refused:
+    """The refusal for a task that nobody holds. It says how to get a checkpoint that is left."""
+    here, again = context.checkout_if_any, context.typed(f"claim -t {texts.shell(task)} PATH")
+    fix = "It was released, or it expired. See: synapse-git log"
+    if here and here.owned_elsewhere():  # only the owner knows
+        fix += f". If it has left a checkpoint, a new claim gets that: {again}"
+    elif here and context.query("/v2/claims", namespace=here.namespace(), task_id=task).document.get("checkpoint_kept"):
+        fix = f"Its last holder has left a checkpoint. To read it, claim the task: {again}"
+    return refused("NOT_HELD", f"nobody holds task {task}", fix)

@@ -130,9 +130,11 @@ def all_called(context: Context, names: Sequence[str]) -> str:
 
 
 def acting_agent(context: Context) -> str:
-    """The coding agent that runs this command, '' for the person. ``--agent`` does not change it."""
+    """The coding agent that runs this command, '' for the person. ``--agent`` only chooses among its subagents."""
     if context.prompted_in or not agent_names.by_agent(context.env):
         return ""
+    if context.agent_option and context.agent_option in agent_names.possible_callers(context.hub):
+        return context.agent_option
     return agent_names.who(None, context.hub, context.checkout.outer.git_dir)
 
 

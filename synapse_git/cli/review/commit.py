@@ -22,7 +22,7 @@ from synapse_git.changes.work.checkout_work import Work, by, names_of
 from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, complete_files
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_writer import own_writer, writers_option
+from synapse_git.cli.common.own_writer import handed_to_caller, own_writer, take_handed, writers_option
 from synapse_git.cli.review import commit_left_overs, commit_refusal
 from synapse_git.cli.review.commit_call import CommitCall, message_options
 from synapse_git.history.lines import line_owners
@@ -108,7 +108,8 @@ def commit(
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
         for writer in writers:
-            if turns or not _is_joined(context, work, writer, writers, pathspecs):
+            is_joined = not turns and _is_joined(context, work, writer, writers, pathspecs)
+            if not is_joined and not _was_handed(context, work, writer, pathspecs):
                 work_access.check_own(context, work, writer, call.line, call.of([]))
         names = [*writers] or [own_writer(context, work)]
         request = commit_plan.Request(names, pathspecs, force=force, without_corrections=no_corrections)
@@ -116,6 +117,8 @@ def commit(
             work.leave_corrections(by(*names))
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
+        else:
+            take_handed(context, work, names)
         if not no_corrections:
             work_access.take_corrections(context, work, names)
         if not turns:
@@ -145,6 +148,15 @@ def _only_agent(names: Sequence[str]) -> str:
     if len(names) > 1 or names[0] == YOU:
         raise UsageError("--turn needs one agent: --of AGENT. To see the turns: synapse-git turns")
     return names[0]
+
+
+def _was_handed(context: Context, work: Work, giver: str, pathspecs: Sequence[str]) -> bool:
+    """Did all changes of ``giver`` in these paths come to the acting agent with a task?"""
+    if work_access.may_act_for(context, work, giver):
+        return False
+    handed = handed_to_caller(context, work)
+    paths = [file.path for file in work.files(pathspecs) if any(map(by(giver), file.owners))]
+    return bool(paths) and all(handed.includes(path, giver) for path in paths)
 
 
 def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:

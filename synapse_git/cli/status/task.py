@@ -11,18 +11,19 @@ from synapse_git.cli.common import other_hosts, output, path_display, worktree_s
 from synapse_git.cli.common.command import command, complete_tasks, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import refused
-from synapse_git.cli.common.own_claims import claim_on
+from synapse_git.cli.common.own_claims import claim_on, not_held
 from synapse_git.cli.log import lines as log_lines
 from synapse_git.views.reader import Reader
 
 
 def show_task(context: Context, task: str) -> None:
+    """Print the claim on ``task``. Raises: Refused, if nobody holds it."""
     claim = claim_on(context, task) or other_hosts.claim_elsewhere(context, task)
     if claim is None:
-        way = "It was released, or it expired. See: synapse-git log"
         if os.path.lexists(os.path.join(context.directory, task)):
             way = f"To see who holds that path: synapse-git check {texts.shell_path(task)}"
-        raise refused("NOT_HELD", f"nobody holds task {task}", way)
+            raise refused("NOT_HELD", f"nobody holds task {task}", way)
+        raise not_held(context, task)
     board = context.query("/v2/notes", namespace=claim["namespace"], task_id=task).document
     now = board["now"]
     place = worktree_setup.root_of(context, claim["worktree"]) or claim["worktree"] or "all worktrees of the project"
@@ -43,6 +44,7 @@ def show_task(context: Context, task: str) -> None:
     spelled = path_display.spelling(claim["worktree"]).all(claim["paths"])
     paths = [*map(repo_paths.show, spelled)] or [output.paths(claim)]
     lines += ["paths:", *(f"  {path}" for path in paths)]
+    lines += output.checkpoint_hint(claim)
     if board["notes"]:
         lines += ["notes:", *(f"  {log_lines.note(one, now)}" for one in board["notes"])]
     context.answer(claim, "\n".join(lines))

@@ -159,7 +159,8 @@ def checks(known: Sequence[Listed], names: Mapping[str, str], tree: str, *, verb
         if listed.gone:
             how = "is another checkout now" if os.path.isdir(root) else "is gone"
             problems.append(
-                f"{repo_paths.show(root)} {how}. Claims in the one that was there: synapse-git release -t TASK"
+                f"{repo_paths.show(root)} {how}. Claims in the one that was there: "
+                "synapse-git release -t TASK --force --reason gone"
             )
         elif (verbose and tree in ("", listed.worktree)) or GUARD not in listed.layers or _watcher_problem(listed):
             by_checks[_checked_by(listed)].append(name)

@@ -127,7 +127,9 @@ class OpenCalls:
         self._stages.running.forget(agent)
 
     def end_session(self, agent: str) -> None:
-        """``agent`` has ended, and so have its jobs and its questions."""
+        """``agent`` has ended, and so have its questions. Its jobs have too, unless it is a subagent."""
+        if agent != top(agent):
+            self._stages.running.pass_jobs(agent, top(agent))
         self.forget_jobs(agent)
         self.sweeps.restore_if_given_up(agent, None)
 

@@ -166,9 +166,18 @@ class ClaimChecks:
     def _outranked(self, change: ProposedChange, paths: Sequence[str]) -> Callable[[str], bool] | None:
         """Whose claims do not refuse the change. For those of the person, the caller gets a yes."""
         author = change.author
-        if author.has_agents and change.policy.own_agents == "allow":
-            return agent_names.is_session
+        outranks_sessions = author.has_agents and change.policy.own_agents == "allow"
         can_ask = not author.person and self.lines.sessions.has_hooks(author.name)
+
+        def yields_to_mcp_agent(holder: str) -> bool:
+            if holder in author.mcp_agents:
+                return True
+            return outranks_sessions and agent_names.is_session(holder) and not agent_names.is_mcp_agent(holder)
+
+        if author.mcp_agents and not can_ask:
+            return yields_to_mcp_agent
+        if outranks_sessions:
+            return agent_names.is_session
         if can_ask and not change.overriding and self.persons.covered(change.here, paths):
             return self.persons.is_person
         return None

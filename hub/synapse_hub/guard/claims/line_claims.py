@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.work.handed_work import HandedWork, holder_names
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.recording.recorder import Recorder
@@ -61,6 +62,13 @@ class LineClaims:
         if granting.kind == "remote":
             claims += services.leases.of(granting.owner).of_others(namespace, tree, spelled, now)
         return claims
+
+    def handed_to(self, agent: str, here: Checkout) -> HandedWork:
+        """The lines of others that came with the tasks which ``agent`` holds."""
+        documents = []
+        for name in holder_names(agent):
+            documents += [claim.document() for claim in self._services.claims.owned(name) if claim.givers]
+        return HandedWork.of(agent, here, documents)
 
     def giving_way(
         self, agent: str, here: Checkout, recorder: Recorder, paths: Sequence[str], *, is_commit: bool = False

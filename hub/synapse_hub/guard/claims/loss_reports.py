@@ -25,9 +25,9 @@ from synapse_git.repo import checkout, guard_settings
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
 from synapse_hub.guard.claims import rejections
+from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_notices import LossNotices
 from synapse_hub.guard.sessions.notice_kinds import LossView
-from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.watch import other_processes
 from synapse_hub.watch.repository_history import RepositoryHistory
@@ -53,7 +53,7 @@ class LossReports:
         self,
         hub: Hub,
         checkouts: Checkouts,
-        sessions: Sessions,
+        lines: LineClaims,
         had_yes: Callable[[Collection[str], float], bool],
         asked_about: Callable[[Collection[str], float], Collection[str]],
     ) -> None:
@@ -61,7 +61,8 @@ class LossReports:
         self._hub = hub
         self._checkouts = checkouts
         self._had_yes = had_yes
-        self._sessions = sessions
+        self._lines = lines
+        self._sessions = lines.sessions
         self._lock = threading.Lock()
 
     def report(self, history: RepositoryHistory, *, at_once: bool = False) -> bool:
@@ -110,6 +111,12 @@ class LossReports:
             notices.post(loss, "stashed")
             _mark(history, loss.entries, Status.OPEN)
             return
+        if handed := self._edits_of_handed_work(loss):
+            _mark(history, handed, Status.OPEN)
+            loss = loss._replace(entries=[stored for stored in loss.entries if stored not in handed])
+            if loss.entries:
+                self._report(history, one, loss)
+            return
         for meant, entries in rejections.deliberate(history, self._sessions, loss, listeners).items():
             notices.post(loss._replace(entries=entries), meant)
             _mark_deliberate(history, entries, meant)
@@ -132,6 +139,22 @@ class LossReports:
             for view in views:
                 notices.post(loss, view, restored=True)
         self._log(loss, restored=restored)
+
+    def _edits_of_handed_work(self, loss: Loss) -> list[Stored]:
+        """The entries in which the recipient of a task has removed only its giver's lines. `recover` lists them."""
+        if len(loss.writer.agents) != 1:
+            return []
+        try:
+            handed = self._lines.handed_to(loss.writer.agents[0], self._checkouts.at(loss.root))
+        except SynapseError:  # the worktree is gone
+            return []
+        entries = []
+        for stored in loss.entries:
+            victims = stored.entry.victims
+            was_handed = all(handed.writer(stored.path, victim) != victim for victim in victims)
+            if victims and was_handed and not stored.entry.unnamed:
+                entries.append(stored)
+        return entries
 
     def _approved(self, loss: Loss) -> list[Stored]:
         """The entries that the person has said yes to. `recover` and `log` list them, but they need nobody."""

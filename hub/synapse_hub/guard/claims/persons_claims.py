@@ -54,6 +54,10 @@ class PersonsClaims:
         """What the person must say yes to before ``agent`` changes ``paths``: one line for each claim."""
         return self._questions(agent, [claim for claim, _ in self._on(here, paths)])
 
+    def has_hooks(self, agent: str) -> bool:
+        """Do tool hooks report what ``agent`` does?"""
+        return self._sessions.has_hooks(agent)
+
     def may_ask(self, agent: str) -> bool:
         """Has the person any claim, and can ``agent`` get a yes?"""
         return not self.is_person(agent) and self._sessions.has_hooks(agent) and bool(self._claims.owned(self.name))

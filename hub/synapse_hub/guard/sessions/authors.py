@@ -6,7 +6,7 @@ import os
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, mcp_servers
 from synapse_git.base.constants import PRIVATE_INDEX
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.transport.hook_call import HookCall
@@ -18,6 +18,7 @@ class Author(NamedTuple):
 
     Somebody who goes by a name of its own in this shell is another person.
     ``picks_writers``: Git runs for `synapse-git commit`, which has been told whose work to commit.
+    ``mcp_agents``: Git runs below the program that has started the MCP servers of these agents.
     """
 
     name: str
@@ -25,6 +26,7 @@ class Author(NamedTuple):
     session: str = ""
     has_agents: bool = False
     picks_writers: bool = False
+    mcp_agents: frozenset[str] = frozenset()
 
 
 def of_git_hook(call: HookCall, here: Checkout, state_env: Mapping[str, str]) -> Author:
@@ -35,4 +37,5 @@ def of_git_hook(call: HookCall, here: Checkout, state_env: Mapping[str, str]) ->
     person = not agent_names.by_agent(env, call.pid)
     has_agents = person and not env.get("SYNAPSE_AGENT")
     picks_writers = os.path.basename(env.get("GIT_INDEX_FILE", "")).startswith(PRIVATE_INDEX)
-    return Author(name, person, digest(secret) if secret else "", has_agents, picks_writers)
+    mcp_agents = frozenset[str]() if env.get("SYNAPSE_AGENT") else mcp_servers.agents_above(env, call.pid)
+    return Author(name, person, digest(secret) if secret else "", has_agents, picks_writers, mcp_agents)

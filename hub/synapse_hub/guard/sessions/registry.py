@@ -165,7 +165,7 @@ class Sessions:
 
     def has_hooks(self, agent: str) -> bool:
         """Did ``agent`` tell of what it does? Else nobody knows what it wrote."""
-        return agent in self._known and self._known[agent].pid != 0
+        return agent in self._known and self._known[agent].pid != 0 and not agent_names.is_mcp_agent(agent)
 
     def listener(self, agent: str) -> str:
         """Who gets the notices for ``agent``: its session, if it is a subagent that has finished."""

@@ -44,7 +44,7 @@ def news(event: Event, reader: Reader) -> News | None:
             kind, text = "refused", f"{was} refused {_what(event)}: {_holders(event, reader, 'is')} working on it"
         case GuardOverridden():
             kind, text = "override", _let_through(event, reader)
-        case ForeignEditSeen() if not _is_by_hand(event):
+        case ForeignEditSeen(may_be_own=False) if not _is_by_hand(event):
             kind, text = "conflict", f"changed {_what(event)} while {_holders(event, reader, 'was')} working on it"
         case WorkLost():
             lost = f"{reader.work_of(event.owners)} in {_listed(event.paths, event.paths_total)}"

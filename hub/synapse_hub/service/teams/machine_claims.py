@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from synapse_git.base.bounded import trim
 from synapse_git.base.constants import AUTOMATIC, NAMES_TREE
 from synapse_hub.async_writer import transact
+from synapse_hub.core.automatic_claims import paths_within
 from synapse_hub.core.claim import Claim, TaskKey, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, HandOff, ReleaseClaim, TakeClaim, TaskCommand
 from synapse_hub.core.state import State, with_claim
@@ -206,6 +207,12 @@ class MachineClaims:
     async def end_all(self, claims: Collection[Claim]) -> None:
         await asyncio.gather(*map(self.end, claims))
 
+    async def end_holds_within(self, task: Claim) -> None:
+        """End the giver's automatic claims in the paths of a handed ``task``. A team's owner cannot see them."""
+        for claim in self.owned(task.owner):
+            if paths := paths_within(claim, task):
+                await self.end(claim, paths)
+
     async def hand_over(self, claim: Claim, heir: str) -> None:
         """Give a claim to another agent of this machine."""
         if self._team.resolve(claim.namespace).kind == "local":
@@ -268,7 +275,9 @@ class MachineClaims:
         granting = self._team.resolve(claim.namespace)
         if granting.refusal:
             return granting.refusal.reason
-        verb, command = _next_step(record)
+        # After a restart, the record does not say whether the task has a checkpoint.
+        is_known = granting.kind != "remote" or self._leases.of(granting.owner).knows(claim.key)
+        verb, command = _next_step(record, keeps_checkpoint=claim.checkpoint is not None or not is_known)
         if granting.kind == "remote":
             request = ForwardedRequest(verb, msgspec.json.encode(command), command, f"uid:{os.geteuid()}")
             return (await self._forwarder.forward(granting.owner, request)).reason
@@ -300,7 +309,7 @@ def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:
     return narrowed(replace(claim, worktree=worktree), record.paths_in(worktree))
 
 
-def _next_step(record: ClaimRecord) -> tuple[str, TaskCommand]:
+def _next_step(record: ClaimRecord, *, keeps_checkpoint: bool) -> tuple[str, TaskCommand]:
     """The route and body for an owner of any release. The epoch keeps a late copy from ending a newer claim."""
     claim, left = record.claim, record.remaining()
     task: dict[str, Any] = {
@@ -310,6 +319,8 @@ def _next_step(record: ClaimRecord) -> tuple[str, TaskCommand]:
         "epoch": claim.epoch,
     }
     if left is None:
+        if keeps_checkpoint:  # Spec: INV-CR-3
+            task |= {"force": True, "reason_text": "ended"}
         return "release", ReleaseClaim(**task)
     if record.finished:
         task["paths"] = left.paths

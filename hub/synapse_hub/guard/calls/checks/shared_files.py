@@ -166,16 +166,19 @@ class SharedFiles:
         """The other agents whose lines in the file are protected; and if there are any, all lines that are known."""
         recorder = self._work.checkout(file.here).recorder
         state = recorder.store.file(recorder.id, file.path)
-        others = other_live_agents(self._sessions, agent, state.ownership.owners) if state else []
+        if state is None:
+            return None, []
+        owners = self._claims.lines.handed_to(agent, file.here).writers(file.path, state.ownership.owners)
+        others = other_live_agents(self._sessions, agent, owners)
         if others and self._claims.lines.is_exclusive(agent, file.here, recorder, file.path):
             return None, []  # the claim refuses, and no advice about lines would work
-        if state and others and file.share is Shared.LINES:
+        if others and file.share is Shared.LINES:
             self._passing.catch_up()
             if not self._claims.lines.claims_on(file.here, file.path):  # a guess alone protects nothing
-                sure = (owner for owner in state.ownership.owners if not owner.is_guess)
+                sure = (owner for owner in owners if not owner.is_guess)
                 others = other_live_agents(self._sessions, agent, sure)
             others = [other for other in others if not self._passing.has_given_up(other, recorder, file.path)]
-        return recorder.lines_to_protect(file.path, state) if state and others else None, others
+        return recorder.lines_to_protect(file.path, state) if others else None, others
 
     def _deny(
         self, agent: str, file: SharedFile, touched: Iterable[Touched], others: Sequence[str], *, quote: bool

@@ -41,6 +41,7 @@ class LineNotices:
         self._sessions = guard.sessions
         self._notices = guard.sessions.notices
         self._work = guard.work
+        self._lines = guard.claims.lines
 
     def after_call(self, agent: str, here: Checkout, began: float) -> None:
         """``began``: the Unix time at which the call did."""
@@ -89,7 +90,9 @@ class LineNotices:
         """An edit tool has got that far only if the owner is idle. A script is not checked beforehand."""
         shown = repo_paths.show(path)
         by_edit = entries[0].reason == EDIT
-        for owner in other_live_agents(self._sessions, agent, (owner for line in lines for owner in line.added_by)):
+        writers = frozenset(writer for line in lines for writer in line.added_by)
+        writers = self._lines.handed_to(agent, here).writers(path, writers)
+        for owner in other_live_agents(self._sessions, agent, writers):
             own = [line for line in lines if any(writer.may_be(owner) for writer in line.added_by)]
             keys = [f"{agent} rewrote {path} {_digest(line):x}" for line in own]
             if all(self._notices.has_told(owner, key) for key in keys):

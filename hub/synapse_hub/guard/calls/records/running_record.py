@@ -87,6 +87,14 @@ class RunningRecords:
         with suppress(OSError, NewerFormat):
             self._update(agent, is_of_agent, [])
 
+    def pass_jobs(self, subagent: str, session: str) -> None:
+        """Give a finished subagent's background jobs to its session. Without a record they count as the person's."""
+        with suppress(OSError, NewerFormat):
+            jobs = [
+                call for call in running_calls.of(self._env, subagent) if call.agent == subagent and call.background
+            ]
+            self._update(subagent, lambda call: call in jobs, [job._replace(agent=session) for job in jobs])
+
     def had_yes(self, agents: Collection[str], at: float) -> bool:
         """Was a call of one of ``agents`` running with a yes at the Unix time ``at``?
 

@@ -69,7 +69,8 @@ def _left_by_soft_reset(here: Checkout, paths: set[str]) -> set[str]:
 
 def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[str, str]) -> Commit:
     """``paths`` are staged in the index that ``env`` names. The agent's own files are left out."""
-    owners = scene.work.owners(here, paths)
+    recorded, handed = scene.work.owners(here, paths), scene.claims.lines.handed_to(scene.agent, here)
+    owners = {path: handed.writers(path, writers) for path, writers in recorded.items()}
     foreign = {path: found for path, found in owners.items() if not all(_is_own(scene, one) for one in found)}
     if not foreign:
         return Commit(())
@@ -93,8 +94,10 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
             and not any(_is_own(scene, one) for one in owners[path])
         ):
             whose |= {PERSON}  # somebody has yet to resolve it
-        shared = any(_is_own(scene, one) and one.how != "git" for one in owners[path])
-        touched_up = PERSON in whose and _is_touched_up(scene, here, path, env, shared=shared)
+        shared = _has_own_lines(scene, owners[path])
+        # A handoff gives no right to the person's edits.
+        has_written = _has_own_lines(scene, recorded[path])
+        touched_up = PERSON in whose and _is_touched_up(scene, here, path, env, shared=has_written)
         is_named = path in named
         if index_name.startswith(PRIVATE_INDEX):  # `synapse-git commit` takes uncertain and left-over lines by name
             whose = frozenset(owner for owner in whose if owner.kind != "either")
@@ -102,10 +105,7 @@ def committed(scene: Scene, here: Checkout, paths: Sequence[str], env: Mapping[s
         found.append(StagedFile(path, whose, is_named, touched_up, shared, doubtful=bool(doubtful)))
     as_it_is = index_name == "index"
     persons_index = as_it_is and scene.work.staging.is_the_persons(here, scene.agent, paths)
-    own = []
-    for path, writers in owners.items():
-        if any(_is_own(scene, writer) and writer.how != "git" for writer in writers):
-            own.append(path)
+    own = [path for path, writers in owners.items() if _has_own_lines(scene, writers)]
     names_paths = index_name.startswith("next-index-")
     is_limited = names_paths or not set(own).issuperset(scene.files_of(here, "own", "sibling", "background"))
     is_limited = is_limited or not _corrected_files(scene, here).issubset(paths)
@@ -133,7 +133,7 @@ def _is_touched_up(scene: Scene, here: Checkout, path: str, env: Mapping[str, st
     def may_commit(writer: Writer) -> bool:
         return _is_own(scene, writer) or any(owner.kind == "inherited" for owner in scene.owners([writer], here))
 
-    work = Work.of(scene.work.checkout(here).recorder)
+    work = _work(scene, here)
     work.take_corrections(may_commit)
     file = work.file(path)
     if file and work.corrected_paths and (entry := index_entries.read(here.root, [path], env).get(path)):
@@ -167,6 +167,17 @@ def note_rebase_step(scene: Scene, here: Checkout, paths: Sequence[str]) -> None
         scene.authorship.record(here, "rebase", [key], scene.agent if is_own else "")
 
 
+def _work(scene: Scene, here: Checkout) -> Work:
+    """The uncommitted work, in which the lines that were handed to the agent count as its own."""
+    work = Work.of(scene.work.checkout(here).recorder)
+    work.take_handed(scene.claims.lines.handed_to(scene.agent, here))
+    return work
+
+
+def _has_own_lines(scene: Scene, writers: Writers) -> bool:
+    return any(_is_own(scene, writer) and writer.how != "git" for writer in writers)
+
+
 def _is_own(scene: Scene, writer: Writer) -> bool:
     return writer.may_be(scene.agent) and not writer.is_uncertain
 
@@ -177,7 +188,7 @@ def _is_own_or_persons(scene: Scene, writer: Writer) -> bool:
 
 
 def _joined_files(scene: Scene, here: Checkout) -> dict[str, Writers]:
-    work = Work.of(scene.work.checkout(here).recorder)
+    work = _work(scene, here)
     return moves.joined_files(work.lines(), lambda writer: _is_own(scene, writer))
 
 
@@ -197,8 +208,8 @@ def _staged_owners(
     mixed = [path for path, found in owners.items() if len(found) > 1]
     staged = dict(owners)
     recorder = scene.work.checkout(here).recorder
-    work = Work.of(recorder)
-    uncorrected = Work.of(recorder)
+    work = _work(scene, here)
+    uncorrected = _work(scene, here)
     uncorrected.leave_corrections(lambda writer: _is_own(scene, writer))
     entries = index_entries.read(here.root, mixed, env)
     for path in mixed:

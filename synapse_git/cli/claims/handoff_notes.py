@@ -1,0 +1,64 @@
+"""Tell the giver of a task which of its uncommitted files the recipient cannot reach."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import NAMES_TREE
+from synapse_git.cli.common import other_hosts, output, worktree_setup
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import Claim
+from synapse_git.client.claiming import folded, paths_of
+from synapse_git.repo import git
+
+
+def files_left_behind(context: Context, claim: Claim) -> str:
+    """A note on the handed ``claim``; '' if no file stays behind. Raises: SynapseError."""
+    root = _checkout_of(context, claim)
+    if not root:
+        return ""
+    recipient = claim["owner"]
+    places = _places_of(context, recipient)
+    if os.path.realpath(root) in places:
+        return ""
+    files = _uncommitted(root, claim)
+    if not files:
+        return ""
+    stay = f"These uncommitted files stay in {repo_paths.show(root)}: {output.listed(files)}"
+    if places or _is_on_another_machine(context, recipient):
+        return f"note: {texts.said(recipient)} works elsewhere, so it gets only the claim. {stay}"
+    return f"note: if {texts.said(recipient)} works elsewhere, it gets only the claim. {stay}"
+
+
+def _checkout_of(context: Context, claim: Claim) -> str:
+    if claim["worktree"] == NAMES_TREE:
+        return ""
+    if claim["worktree"]:
+        return worktree_setup.root_of(context, claim["worktree"])
+    here = context.checkout_if_any
+    return here.outer.root if here and here.namespace() == claim["namespace"] else ""
+
+
+def _places_of(context: Context, agent: str) -> set[str]:
+    """The checkouts of the agent's session. Empty for an agent without hooks."""
+    for session in agent_names.sessions(context.hub):
+        if agent_names.related(session.name, agent):
+            return {os.path.realpath(root) for root in (*session.places, *session.made)}
+    return set()
+
+
+def _is_on_another_machine(context: Context, agent: str) -> bool:
+    return any(agent.startswith(f"{peer.id}/") for peer in other_hosts.team_status(context).peers)
+
+
+def _uncommitted(root: str, claim: Claim) -> list[str]:
+    scope = [folded(path) for path in paths_of(claim)]
+    listing = git.output(root, "--no-optional-locks", "status", "--porcelain", "-z", "--no-renames", "-uall")
+    files = []
+    for row in listing.split("\0")[:-1]:
+        path = row[len("XY ") :]
+        if any(repo_paths.covers(held, folded(path)) for held in scope):
+            files.append(path)
+    return files

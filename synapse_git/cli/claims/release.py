@@ -1,0 +1,244 @@
+"""``release``: end your claims, or take another's away."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+import click
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import COMMAND, NAMES_TREE
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, Refused, UsageError
+from synapse_git.cli.common import other_hosts, output, path_display
+from synapse_git.cli.common.command import command, complete_files, epoch_option, path, task_option, text
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import Claim, refused
+from synapse_git.cli.common.own_claims import claim_on, claims_here, names_here, not_yours, own_claim
+from synapse_git.client import hub_client
+from synapse_git.client.claiming import folded, paths_of
+from synapse_git.client.hub_client import Answer
+
+
+@command()
+@click.argument("names", nargs=-1, metavar="[PATH or TASK…]", type=path, shell_complete=complete_files)
+@task_option
+@epoch_option
+@click.option("--all", "everything", is_flag=True, help="Release all your claims in this worktree, and those on names.")
+@click.option("--force", is_flag=True, help="Take somebody else's claim away. They are told, and it is recorded.")
+@click.option("--reason", metavar="TEXT", type=text, help="The reason for --force.")
+def release(
+    context: Context,
+    names: tuple[str, ...],
+    task: str | None,
+    epoch: int | None,
+    everything: bool,
+    force: bool,
+    reason: str | None,
+) -> int:
+    """Release your claims.
+
+    Name paths or tasks. Tasks can be released from anywhere, even if their worktree is gone.
+
+    \b
+      synapse-git release                 # your only claim in this worktree
+      synapse-git release src/api/app.py  # one path; the rest stays yours
+      synapse-git release login           # all of a task
+      synapse-git release --all           # all you claimed in this worktree; outside of any checkout, everywhere
+    """
+    if force != bool(reason):
+        raise UsageError("--force and --reason TEXT go together: whoever loses the claim is told why")
+    if sum(map(bool, (names, task, everything))) > 1:
+        raise UsageError("give only one of: paths and tasks, -t TASK, --all")
+    if everything and (force or epoch is not None):
+        raise UsageError("--force and --epoch are about one task, so name it instead of --all: -t TASK")
+    context.check_caller()
+    if everything:
+        return _release_all(context)
+    if names and not force:
+        parts = _named(context, names)
+        if len(parts) > 1:
+            if epoch is not None:
+                raise UsageError("--epoch is about one task, and these belong to several. Release them one at a time")
+            return _release_each(context, parts)
+        ((claim, kept),) = parts
+    else:
+        task = task or " ".join(names)
+        if force and not task:
+            raise UsageError("--force needs a path or a task")
+        claim, kept = _to_release(context, task, force), []
+    reply = _release(context, claim, kept, epoch, reason)
+    context.answer(reply.body, _released(claim, kept))
+    if force and not context.json:
+        _explain_takeover(context, reply.document)
+    return 0
+
+
+def _explain_takeover(context: Context, claim: Claim) -> None:
+    """Say when a claim that was taken away is free, and how to get its checkpoint."""
+    wait = ""
+    if claim["status"] == "revoked":
+        left = texts.span(claim["lease_expires_at"] - claim["now"])
+        output.message(f"note: others can have it once its holder's machine has heard of this, in {left} at most")
+        wait = " --wait 100s"
+    if claim["checkpoint"] is not None:
+        again = context.typed(f"claim -t {texts.shell(claim['task_id'])}{wait} {_scope_as_typed(context, claim)}")
+        output.result(f"The task's checkpoint is kept. To go on from it: {again}")
+
+
+def _scope_as_typed(context: Context, claim: Claim) -> str:
+    """The arguments of `claim` for the same scope."""
+    paths, here = path_display.spelling(claim["worktree"]).all(claim["paths"]), context.checkout_if_any
+    words = [*map(texts.shell_path, paths)] or ["--whole-worktree"]
+    if claim["worktree"] == NAMES_TREE and paths:
+        words = ["--name", texts.shell(paths[0])]
+    if here and not claim["worktree"] and not here.shares():
+        words.append("--shared")
+    if here and (context.directory_option or not os.path.samefile(context.directory, here.outer.root)):
+        words += ["-C", texts.shell(here.outer.root)]
+    return " ".join(words)
+
+
+def _release_all(context: Context) -> int:
+    """Release the agent's claims on files and names. The lock of a running command ends with that command."""
+    claims, locks = claims_here(context), []
+    for claim in names_here(context):
+        if claim["task_id"].startswith(COMMAND):
+            locks.append(output.paths(claim))
+        else:
+            claims.append(claim)
+    status = _release_each(context, [(claim, []) for claim in claims])
+    if locks and not context.json:
+        output.result(f"still held by a running command: {', '.join(locks)}")
+    elif not claims and not context.json:
+        output.result(f"{context.agent} has claimed nothing here")
+    return status
+
+
+def _to_release(context: Context, task: str, force: bool) -> Claim:
+    """The claim to release. Of a task that is not known here, the hub that grants elsewhere may know more."""
+    try:
+        if not force:
+            return own_claim(context, task or "")
+        if found := claim_on(context, task) or other_hosts.claim_elsewhere(context, task) or _claim_at(context, task):
+            return found
+        raise refused("NOT_HELD", f"nobody holds task {task}", "See: synapse-git status")
+    except Refused as refusal:
+        here = context.checkout_if_any
+        if refusal.reason != "NOT_HELD" or not task or here is None or not here.owned_elsewhere():
+            raise
+        return {"task_id": task, "namespace": here.namespace()}
+
+
+def _claim_at(context: Context, name: str) -> Claim | None:
+    """Whoever's claim covers the path ``name``: in this worktree, else in the whole project, on any machine."""
+    if not (here := context.checkout_if_any):
+        return None
+    try:
+        path, tree, namespace = here.locate(name, context.directory), here.tree(), here.namespace()
+    except CheckoutError:
+        return None
+    known = hub_client.claims(context.hub)
+    for claim in known:
+        if tree and claim["worktree"] == tree and any(repo_paths.covers(held, path) for held in paths_of(claim)):
+            return claim
+    if here.owned_elsewhere():
+        known += hub_client.judge(context.hub, context.agent, namespace, "", [path]).document["conflicts"]
+    for claim in known:
+        is_shared = (claim["namespace"], claim["worktree"]) == (namespace, "")
+        if is_shared and any(repo_paths.covers(folded(held), folded(path)) for held in paths_of(claim)):
+            return claim
+    return None
+
+
+def _named(context: Context, names: Sequence[str]) -> list[tuple[Claim, list[str]]]:
+    """The claims that ``names`` mean, by path or task, each with the paths that it keeps.
+
+    Raises:
+        UsageError: one is neither, or lies inside of a directory that was claimed as a whole.
+        Refused: NOT_HELD, NOT_OWNER.
+    """
+    mine, found, released = claims_here(context), dict[str, Claim](), list[str]()
+    for name in names:
+        located = None
+        with suppress(CheckoutError):  # it may be a task's name, typed anywhere
+            located = context.checkout.locate(name, context.directory)
+        if located is not None and any(repo_paths.covers(located, held) for one in mine for held in paths_of(one)):
+            released.append(located)
+        elif claim := claim_on(context, name, context.agent):
+            found[claim["task_id"]] = claim
+        else:
+            raise _not_releasable(context, name, located, mine)
+    parts = [(claim, list[str]()) for claim in found.values()]
+    for one in mine:
+        kept = [held for held in paths_of(one) if not any(repo_paths.covers(path, held) for path in released)]
+        if len(kept) < len(paths_of(one)) and one["task_id"] not in found:
+            parts.append((one, kept))
+    return parts
+
+
+def _not_releasable(context: Context, name: str, located: str | None, mine: Sequence[Claim]) -> Exception:
+    here = context.checkout_if_any
+    if here and located is not None:
+        outside = [(one, outer) for one in mine for outer in paths_of(one) if repo_paths.covers(outer, located)]
+        if outside:
+            one, outer = outside[0]
+            typed, whole = f"release -t {texts.shell(one['task_id'])}", "the whole worktree"
+            if outer := path_display.spelling().of(outer):
+                near = os.path.relpath(f"{here.outer.root}/{outer}", os.path.realpath(context.directory))
+                typed, whole = f"release {texts.shell_path(near)}", repo_paths.show(outer)
+            what = f"you claimed {whole}, and {name} is only a part of it"
+            return UsageError(f"{what}. Release all of it: {context.typed(typed)}")
+        if os.path.lexists(os.path.join(context.directory, name)):
+            verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), [located]).document
+            if others := verdict["conflicts"]:
+                fix = f"Ask for it: synapse-git send --to {texts.shell(others[0]['owner'])} TEXT"
+                return refused("NOT_OWNER", f"{name} is claimed by {others[0]['owner']}, not by you", fix, others)
+            return refused("NOT_HELD", f"{name} is not claimed", "To list the claims: synapse-git status")
+    if claim_on(context, name):
+        return not_yours(context, name)
+    return UsageError(f"`release` takes a path or a task; {name!r} is neither. See: synapse-git status")
+
+
+def _release(
+    context: Context, claim: Claim, kept: Sequence[str], epoch: int | None = None, reason: str | None = None
+) -> Answer:
+    body = {"task_id": claim["task_id"], "namespace": claim["namespace"], "agent": context.agent}
+    if epoch is not None:
+        body["epoch"] = epoch
+    if kept:
+        body.setdefault("epoch", claim["epoch"])  # nobody may have changed the claim since it was read
+        return context.command("/v2/claim", body | {"paths": [*map(repo_paths.to_wire, kept)]})
+    if reason:
+        body |= {"force": True, "reason_text": reason}
+    return context.command("/v2/release", body)
+
+
+def _release_each(context: Context, parts: Sequence[tuple[Claim, list[str]]]) -> int:
+    """One that is refused holds up no other."""
+    released: list[dict[str, Any]] = []
+    failures: list[Refused] = []
+    for claim, kept in parts:
+        try:
+            released.append(_release(context, claim, kept).document)
+            if not context.json:
+                output.result(_released(claim, kept))
+        except Refused as refusal:
+            failures.append(refusal)
+    if context.json:
+        output.structure({"released": released, "refused": [each.problem for each in failures]})
+        return EXIT_REFUSED if failures else 0
+    for each in failures:
+        output.error(each, json=False)
+    return EXIT_REFUSED if failures else 0
+
+
+def _released(claim: Claim, kept: Sequence[str]) -> str:
+    if not kept:
+        what = output.paths(claim) if "paths" in claim else "it"
+        return f"released {what} ({texts.task(claim['task_id'])})"
+    spelling = path_display.spelling(claim["worktree"])
+    gone = spelling.all(held for held in paths_of(claim) if held not in kept)
+    return f"released {output.listed(gone)} ({texts.task(claim['task_id'])} keeps {output.listed(spelling.all(kept))})"
