@@ -1,0 +1,165 @@
+"""Seeded runs of claims, handoffs, crashes and commits through the command line, against a model of the invariants.
+
+The model imports nothing from the product. Spec: INV-ME-1, INV-ME-2, INV-EF-1, INV-EF-2, INV-CR-2, INV-CR-3, INV-RR-1
+"""
+
+import os
+import random
+import re
+import shlex
+import signal
+from dataclasses import dataclass, field
+from itertools import count
+
+import pytest
+
+from tests.faults.scale import LONG
+from tests.support.waiting import until
+
+SCOPES = {"basket": {"one", "two"}, "login": {"two", "three"}, "docs": {"four", "five"}}
+STEPS = ("claim", "renew", "release", "narrow", "handoff", "checkpoint", "edit", "commit", "crash", "kill_hub")
+
+
+@dataclass
+class Task:
+    """``unfinished``: the files that its holders have written and not committed."""
+
+    holder: object
+    folders: set
+    epoch: int = 0
+    unfinished: list = field(default_factory=list)
+
+
+class Run:
+    """Each step types a command, and compares its outcome with what the model expects."""
+
+    def __init__(self, box, start_session, seed):
+        self.box, self.start_session = box, start_session
+        self.random, self.numbers = random.Random(seed), count(1)
+        self.agents = [start_session(f"first-{number}") for number in range(3)]
+        self.tasks, self.checkpoints, self.highest_epoch = {}, {}, 0
+
+    def type(self, agent, line):
+        print(f"{agent.name}$ synapse-git {line}")
+        return self.box.synapse(*shlex.split(line), env=agent.shell_env)
+
+    def other_than(self, agent):
+        return self.random.choice([other for other in self.agents if other is not agent])
+
+    def collides(self, name, agent, folders):
+        others = (task for other, task in self.tasks.items() if other != name)
+        return any(task.holder is not agent and task.folders & folders for task in others)
+
+    def note_new_epoch(self, name, answer):
+        assert answer["epoch"] > self.highest_epoch
+        self.tasks[name].epoch = self.highest_epoch = answer["epoch"]
+
+    def fenced(self, name, line):
+        """Only the holder gets it through, and only with the current epoch."""
+        task = self.tasks[name]
+        assert "STALE_EPOCH" in self.type(task.holder, f"{line} --epoch {task.epoch - 1}").text
+        assert self.type(self.other_than(task.holder), f"{line} --epoch {task.epoch}").code
+        return self.type(task.holder, f"{line} --epoch {task.epoch} --json").json()
+
+    def claim(self, name, agent=None):
+        agent = agent or self.random.choice(self.agents)
+        answer = self.type(agent, f"claim {' '.join(sorted(SCOPES[name]))} -t {name} --json").json()
+        if name in self.tasks and self.tasks[name].holder is not agent:
+            assert answer["reason"] == "LEASE_LIVE"
+        elif self.collides(name, agent, SCOPES[name]):
+            assert answer["reason"] == "SCOPE_CONFLICT"
+        else:
+            self.tasks.setdefault(name, Task(agent, set())).folders = set(SCOPES[name])
+            self.note_new_epoch(name, answer)
+
+    def renew(self, name):
+        self.note_new_epoch(name, self.fenced(name, f"renew -t {name}"))
+
+    def release(self, name):
+        self.commit(name)
+        assert self.fenced(name, f"release {name}")["status"] == "released"
+        del self.tasks[name]
+        self.checkpoints.pop(name, None)
+
+    def narrow(self, name):
+        task = self.tasks[name]
+        if len(task.folders) > 1:
+            self.commit(name)
+            folder = min(task.folders - {"two"})
+            self.note_new_epoch(name, self.fenced(name, f"release {folder}"))
+            task.folders.remove(folder)
+
+    def handoff(self, name):
+        self.edit(name)
+        task = self.tasks[name]
+        recipient = self.other_than(task.holder)
+        answer = self.fenced(name, f"handoff {recipient.name} -t {name}")
+        if self.collides(name, recipient, task.folders):
+            assert answer["reason"] == "SCOPE_CONFLICT"
+        else:
+            task.holder = recipient
+            self.note_new_epoch(name, answer)
+
+    def checkpoint(self, name):
+        self.checkpoints[name] = next(self.numbers)
+        self.fenced(name, f"checkpoint -t {name} --data {self.checkpoints[name]}")
+
+    def edit(self, name):
+        task = self.tasks[name]
+        path = f"{min(task.folders)}/{next(self.numbers)}.txt"
+        assert "SCOPE_CONFLICT" in self.other_than(task.holder).write(path, check=False).text
+        task.holder.write(path, f"the text of {path}\n")
+        task.holder.run(f"git add {path}")
+        task.unfinished.append(path)
+
+    def commit(self, name):
+        task = self.tasks[name]
+        if task.unfinished:
+            line = f"git commit -qm {name} {' '.join(task.unfinished)}"
+            assert "SCOPE_CONFLICT" in self.other_than(task.holder).run(line, check=False).text
+            task.holder.run(line)
+            assert self.box.done("git", "show", "--format=", "--name-only").split() == sorted(task.unfinished)
+            task.unfinished.clear()
+
+    def crash(self, name):
+        """The holder is killed. A new session takes its tasks by the printed advice."""
+        dead = self.tasks[name].holder
+        self.checkpoint(name)
+        dead.exit(suddenly=True)
+        heir = self.agents[self.agents.index(dead)] = self.start_session(f"heir-{next(self.numbers)}")
+        orphans = [orphan for orphan, task in self.tasks.items() if task.holder is dead]
+        for orphan in orphans:
+            refusal = self.type(heir, f"claim {min(self.tasks.pop(orphan).folders)} -t {orphan}").text
+            assert self.type(heir, re.search("synapse-git (release .*)", refusal)[1]).code == 0
+        for orphan in orphans:
+            self.claim(orphan, heir)
+
+    def kill_hub(self, _name):
+        os.kill(self.box.hub_pid(), signal.SIGKILL)
+        until(lambda: not self.box.hub_pid())
+
+    def compare(self):
+        for name in SCOPES:
+            shown = self.box.synapse("status", name, "--json").json()
+            if task := self.tasks.get(name):
+                expected = task.holder.name, task.folders, task.epoch, self.checkpoints.get(name)
+                assert (shown["owner"], set(shown["paths"]), shown["epoch"], shown["checkpoint"]) == expected
+            else:
+                assert shown["reason"] == "NOT_HELD"
+
+    def play(self, rounds):
+        for step in self.random.sample(STEPS * rounds, len(STEPS) * rounds):
+            name = self.random.choice(sorted(SCOPES))
+            if name not in self.tasks:
+                self.claim(name)
+            if name in self.tasks:
+                getattr(self, step)(name)
+            self.compare()
+        for name in [*self.tasks]:
+            self.release(name)
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("seed", range(20 if LONG else 1))
+def test_the_commands_agree_with_the_model(box, claude, seed):
+    Run(box, claude, seed).play(rounds=3)
