@@ -4,6 +4,8 @@
 without a hub, the policy and SYNAPSE_OVERRIDE decide. For an agent's hook it is JSON; without a hub, a call that may
 discard work is denied, and with a busy one so is any that needs a check. ``GIT`` is the program to use, since PATH in a
 hook need not lead to Git. ``late``: the script has already waited a second for the hub.
+
+A prompt such as ``undo`` always takes this path, since its command runs here.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, prompt_keys
 from synapse_git.base import cpu_time, files, hub_process, processes, repo_paths
 from synapse_git.base.constants import (
     AGENT_HOOK_DEADLINE_SECONDS,
@@ -48,7 +50,7 @@ _MOST_PATHS = 1000
 
 
 def main(arguments: list[str]) -> int:
-    """Always 0: the answer is what is printed."""
+    """Print the answer to the request on standard input. The exit status is always 0."""
     path = f"{os.path.dirname(arguments[0])}:{os.environ.get('PATH', os.defpath)}"
     request = sys.stdin.buffer.read(hook_protocol.MAX_REQUEST_BYTES)
     while sys.stdin.buffer.read(_CHUNK_BYTES):  # or the agent fails to write it
@@ -87,7 +89,12 @@ def _for_agent(request: bytes, env: Mapping[str, str], startup_s: float, *, late
     deadline = time.monotonic() + left_s
     with git.deadline(left_s):
         here = checkout.around_hook(os.getcwd(), env)
-    return _ask(request, checkout_ids.under(env, here.outer.common_dir), HOOK_DEADLINE_SECONDS, deadline)
+    told = _ask(request, checkout_ids.under(env, here.outer.common_dir), HOOK_DEADLINE_SECONDS, deadline)
+    if told.startswith(prompt_keys.ORDER):
+        from synapse_hooks import key_command
+
+        return key_command.run(prompt_keys.KeyOrder.decode(told), env, deadline)
+    return told
 
 
 def _over_the_limit(request: bytes) -> str:

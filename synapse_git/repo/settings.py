@@ -59,6 +59,7 @@ class Setting(NamedTuple):
         return self.default if value is None else value
 
     def is_on(self, values: Mapping[str, str]) -> bool:
+        """Is this boolean setting true?"""
         return self.get(values) == "true"
 
     def is_looser(self, word: str, than: str) -> bool:
@@ -97,6 +98,7 @@ SHOW_TASK = Setting("synapse.guard.showTask", Kind.BOOLEAN, "true", ("true", "fa
 BRIEF = Setting("synapse.guard.brief", Kind.BOOLEAN, "true", ("true", "false"))
 OUTSIDE = Setting("synapse.guard.outside", Kind.BOOLEAN, "true", ("true", "false"))
 SHARE = Setting("synapse.guard.share", Kind.PATTERNS)
+KEYS = Setting("synapse.agents.keys", Kind.BOOLEAN, "true", ("true", "false"))
 ON_CONFLICT = Setting("synapse.watch.onConflict", Kind.CHOICE, "report", ("report", "restore"))
 HISTORY_EXCLUDE = Setting("synapse.history.exclude", Kind.PATTERNS)
 HISTORY_REBUILDABLE = Setting("synapse.history.rebuildable", Kind.PATTERNS)

@@ -18,9 +18,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from synapse_hub.guard.dialects import dialect_of
+from tests.real_agents import typed_words
 from tests.real_agents.model import Call, Model
 from tests.real_agents.programs import PROGRAMS, Program
-from tests.support.box import PROGRAMS as OURS
 from tests.support.box import Box
 
 _LONGEST_S = 240.0
@@ -178,14 +178,7 @@ def _share(times: Path, which: int) -> float:
 
 def _run(program: Program, executable: Path, box: Box, url: str) -> str:
     """All that the agent prints."""
-
-    def filled(text: str) -> str:
-        return text.replace("@URL@", url).replace("@REPO@", str(box.cwd))
-
-    for name, text in program.files.items():
-        box.write(name, filled(text), cwd=box.home)
-    box.write(".profile", f'PATH="{OURS}:$PATH"\n', cwd=box.home)  # login shells begin anew
-    env = {name: filled(value) for name, value in program.env.items()}
+    env = program.configure(box, url)
     try:
         return box.run(executable, *program.arguments, "Work [[main]]", env=env, timeout_s=_LONGEST_S).text
     except subprocess.TimeoutExpired:
@@ -236,6 +229,9 @@ def main(folder: Path, names: list[str]) -> int:
         with tempfile.TemporaryDirectory(prefix="agents-", ignore_cleanup_errors=True) as root:
             with Box(Path(root, "user")) as box, Box(Path(root, "colleague")) as colleague:
                 found[name] = look(PROGRAMS[name], executable, box, colleague)
+            if PROGRAMS[name].chat:
+                with Box(Path(root, "typist")) as box:
+                    found[name] |= typed_words.check(PROGRAMS[name], executable, box)
         print(f"{name}: {'well' if all(found[name].values()) else 'not all is well'}", file=sys.stderr)
     rows = dict.fromkeys(row for results in found.values() for row in results)
     print("| an agent | " + " | ".join(found) + " |\n|---" + "|---" * len(found) + "|")

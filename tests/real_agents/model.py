@@ -32,6 +32,8 @@ class Model:
     """``scripts``: what is called, by the name that stands as [[NAME]] in a prompt.
 
     ``heard``: by script, what came of each call. ``prompts``: whatever agents said in requests with tools.
+    ``requests``: how many answers were asked for, titles and summaries included.
+    ``may_finish``: while it is cleared, the last answer of a turn is held back.
     """
 
     def __init__(self, scripts: Mapping[str, Sequence[Call]]) -> None:
@@ -41,12 +43,16 @@ class Model:
         self.url = f"http://127.0.0.1:{self._server.server_port}"
         self.heard: dict[str, list[str]] = {name: [] for name in scripts}
         self.prompts: list[str] = []
+        self.requests = 0
+        self.may_finish = threading.Event()
+        self.may_finish.set()
 
     def __enter__(self) -> Self:
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.may_finish.set()
         self._server.shutdown()
         self._server.server_close()
 
@@ -57,8 +63,11 @@ class Model:
             return {"input_tokens": 1, "totalTokens": 1}
         if way not in _WAYS:
             return None
+        self.requests += 1
         results, speak = _WAYS[way]
         call = self._next(body, [*results(body)])
+        if call is None:
+            self.may_finish.wait()
         events = [*speak(call, next(self._numbers), str(body.get("model", "")))]
         streams = body.get("stream") or way == "streamGenerateContent"
         return events if streams else _whole(way, events)

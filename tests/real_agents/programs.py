@@ -8,8 +8,18 @@ from typing import Any, NamedTuple
 
 from tests.hooks.agents.test_install import TRUSTED
 from tests.real_agents.model import Call
+from tests.support.box import PROGRAMS as OURS
+from tests.support.box import Box
 
 Edit = Callable[[str, str, str], list[Call]]
+
+
+class Chat(NamedTuple):
+    """How an agent runs in a terminal. ``ready``: it shows this once it takes prompts. ``queues``: a key of tmux's."""
+
+    arguments: Sequence[str]
+    ready: str
+    queues: str = "Enter"
 
 
 class Program(NamedTuple):
@@ -18,6 +28,7 @@ class Program(NamedTuple):
     ``edit``: the calls that change a text in a file; ``shell``: the one that runs a command; ``helper``: those that
     have a subagent work on a prompt. ``arguments``: the prompt comes last. ``env``, ``files``: its settings, the latter
     below its home. In them @URL@ is our model's address, and @REPO@ the repository.
+    ``chat``: only for those in which `undo` can be typed as a prompt.
     """
 
     hooks: str
@@ -29,6 +40,18 @@ class Program(NamedTuple):
     env: Mapping[str, str] = {}
     files: Mapping[str, str] = {}
     helper: Callable[[str], list[Call]] | None = None
+    chat: Chat | None = None
+
+    def configure(self, box: Box, url: str) -> dict[str, str]:
+        """Write its settings for the model at ``url``, and return its variables."""
+
+        def filled(text: str) -> str:
+            return text.replace("@URL@", url).replace("@REPO@", str(box.cwd))
+
+        for name, text in self.files.items():
+            box.write(name, filled(text), cwd=box.home)
+        box.write(".profile", f'PATH="{OURS}:$PATH"\n', cwd=box.home)  # login shells begin anew
+        return {name: filled(value) for name, value in self.env.items()}
 
 
 def _patch(path: str, old: str, new: str) -> str:
@@ -78,6 +101,7 @@ def _codex(model: str, edit: Edit, shell: Callable[[str], Call], helper: Callabl
         shell=shell,
         helper=helper,
         arguments=["exec", "--sandbox", "danger-full-access"],
+        chat=Chat(["--sandbox", "danger-full-access"], "Ask Codex", queues="Tab"),
         env={"KEY": "none"},
         files={".codex/config.toml": _CODEX.replace("@MODEL@", model)},
     )
@@ -154,6 +178,11 @@ base_url = "@URL@/v1"
 env_key = "KEY"
 context_window = 200000
 """
+_CLAUDE = {
+    "hasCompletedOnboarding": True,
+    "customApiKeyResponses": {"approved": ["none"]},
+    "projects": {"@REPO@": {"hasTrustDialogAccepted": True}},
+}
 _PI_PROVIDER = {"api": "openai-completions", "baseUrl": "@URL@/v1", "apiKey": "none", "models": [{"id": "local"}]}
 
 # A model's name decides which tools an agent gives it.
@@ -169,6 +198,8 @@ PROGRAMS: dict[str, Program] = {
             Call("Bash", {"command": "sleep 4", "description": "it works in the background"}),
         ],
         arguments=["--permission-mode", "acceptEdits", "--allowedTools", "Bash,Edit,Read,Agent", "-p"],
+        chat=Chat(["--permission-mode", "acceptEdits", "--allowedTools", "Bash"], "accept edits"),
+        files={".claude.json": json.dumps(_CLAUDE)},
         env={
             "ANTHROPIC_API_KEY": "none",
             "ANTHROPIC_BASE_URL": "@URL@",
@@ -198,6 +229,7 @@ PROGRAMS: dict[str, Program] = {
         shell=lambda command: Call("run_shell_command", {"command": command, "description": "run it"}),
         helper=lambda prompt: [Call("invoke_agent", {"agent_name": "generalist", "prompt": prompt})],
         arguments=["--yolo", "-m", "gemini-2.5-pro", "-p"],
+        chat=Chat(["--yolo", "-m", "gemini-2.5-pro"], "Type your message"),
         env={"GEMINI_API_KEY": "none", "GOOGLE_GEMINI_BASE_URL": "@URL@", "GEMINI_CLI_TRUST_WORKSPACE": "true"},
         files={".gemini/settings.json": json.dumps(_GEMINI)},
     ),
@@ -240,6 +272,7 @@ PROGRAMS: dict[str, Program] = {
         edit=lambda path, old, new: [Call("edit", {"path": path, "edits": [{"oldText": old, "newText": new}]})],
         shell=lambda command: Call("bash", {"command": command}),
         arguments=["--approve", "--provider", "local", "--model", "local", "-p"],
+        chat=Chat(["--approve", "--provider", "local", "--model", "local"], "local", queues="M-Enter"),
         env={"PI_OFFLINE": "1", "PI_TELEMETRY": "0"},
         files={".pi/agent/models.json": json.dumps({"providers": {"local": _PI_PROVIDER}})},
     ),
@@ -251,6 +284,7 @@ PROGRAMS: dict[str, Program] = {
         shell=lambda command: Call("run_shell_command", {"command": command}),
         helper=lambda prompt: [Call("agent", {"description": "help", "prompt": prompt, "run_in_background": False})],
         arguments=["--yolo", "-p"],
+        chat=Chat(["--yolo"], "Type your message", queues="C-q"),
         env={"OPENAI_API_KEY": "none", "OPENAI_BASE_URL": "@URL@/v1", "OPENAI_MODEL": "local"},
         files={".qwen/settings.json": json.dumps({**_GEMINI, "security": {"auth": {"selectedType": "openai"}}})},
     ),

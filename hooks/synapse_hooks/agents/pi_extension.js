@@ -60,8 +60,11 @@ export default function (pi) {
   }
 
   async function report(event, ctx, more) {
-    const { context } = await ask(event, ctx, more)
+    const { context, reason, lesson } = await ask(event, ctx, more)
     if (context) unread.push(context)
+    if (reason || lesson) ctx.ui.notify(reason || lesson, "info")
+    // The hook has answered a prompt such as `undo` itself.
+    if (reason) return { action: "handled" }
   }
 
   on("session_start", (event, ctx) => report("session_start", ctx, { source: event.reason }))
@@ -74,7 +77,7 @@ export default function (pi) {
       return
     }
     isReported = true
-    return report("input", ctx, { prompt: isTyped ? event.text : "" })
+    return report("input", ctx, { prompt: isTyped ? event.text : "", can_block: true })
   })
   on("message_start", async ({ message }, ctx) => {
     if (message.role !== "user") return

@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 
+from synapse_git.agents import prompt_keys
 from synapse_git.base import hub_process, texts
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, CLIENT_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
 from synapse_git.base.errors import CheckoutError
@@ -249,7 +250,10 @@ class Hooks:
     def _answer_by_pipe(self, raw: bytes) -> str:
         if not raw.startswith(f"{hook_protocol.PROTOCOL}\0".encode()):
             return ""  # a newer script: its slow path replaces this hub
-        return self._first_answers.compute(raw, self._compute)
+        told = self._first_answers.compute(raw, self._compute)
+        if told.startswith(prompt_keys.ORDER):
+            return ""  # only the slow path can run it, and asks for it on the socket
+        return told
 
     def _compute(self, raw: bytes) -> str:
         try:

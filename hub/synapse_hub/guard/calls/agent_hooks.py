@@ -23,6 +23,7 @@ from synapse_hub.guard.calls.notices.news import News
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.repeated_hooks import RepeatedHooks
 from synapse_hub.guard.calls.session_events import SessionEvents
+from synapse_hub.guard.calls.typed_keys import TypedKeys
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.checks import Action
 from synapse_hub.guard.claims.guard_log import GuardLog
@@ -41,13 +42,19 @@ log = logging.getLogger("synapse_hub")
 
 
 class _Answer(NamedTuple):
-    """``members``: of the JSON object; ``refusal``: the reason in it, if it denies a call."""
+    """``members``: of the JSON object; ``refusal``: the reason in it, if it denies a call.
+
+    ``to_key``: the whole answer instead, if the prompt is one that `TypedKeys` takes.
+    """
 
     members: dict[str, Any]
     refusal: str = ""
+    to_key: str = ""
 
 
 class AgentHooks:
+    """Reads each hook's payload, hands the event to the part of the guard that follows it, and words the answer."""
+
     def __init__(
         self,
         guard: Guard,
@@ -67,13 +74,14 @@ class AgentHooks:
         self._log = guard_log
         self._displaced = DisplacedHooks(guard.sessions.env)
         self._first_visits = FirstVisits(guard.sessions)
+        self._keys = TypedKeys(guard, sessions)
         self._repeated = RepeatedHooks()
         self._notices = guard.sessions.notices
         self._comments = guard.sessions.comments
         self._is_live = guard.sessions.is_live
 
     def answer(self, hook: HookCall) -> str:
-        """The JSON that the agent's program reads; '' if another hub is to be asked.
+        """The JSON that the agent's program reads, or a `KeyOrder`; '' if another hub is to be asked.
 
         ``hook.arguments``: whose hook it is, and its event. A disk that hangs can keep this past the deadline.
         """
@@ -131,11 +139,12 @@ class AgentHooks:
             return encode(_repeated_answer(dialect, event.moment, refusal))
         refusal = None
         try:
-            answer, refusal = self._follow(self._sessions.with_parent(event, hook), hook, dialect, event_name)
+            answer = self._follow(self._sessions.with_parent(event, hook), hook, dialect, event_name)
+            refusal = answer.refusal
         finally:
             if is_first:
                 hearing.refusal.set_result(refusal)
-        return encode(answer)
+        return answer.to_key or encode(answer.members)
 
     def _follow(self, event: AgentEvent, hook: HookCall, dialect: Dialect, event_name: str) -> _Answer:
         if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
@@ -145,7 +154,14 @@ class AgentHooks:
                 return _Answer(dialect.proceed(event.moment))
         git_settings.follow_agent(hook, event.directory)
         installed = list(self._first_visits.protect(event, hook))
-        run = self._follow_comments(self._look_up(event, hook, dialect))
+        run = self._look_up(event, hook, dialect)
+        if to_key := self._keys.answer(run, dialect):
+            return _Answer({}, to_key=to_key)
+        return self._follow_run(self._follow_comments(run), dialect, event_name, installed)
+
+    def _follow_run(self, run: HookRun, dialect: Dialect, event_name: str, installed: list[str]) -> _Answer:
+        """``installed``: the lines for the person about a guard that this hook has installed."""
+        event = run.event
         if event.is_in_copy:
             copied_work.keep_writers(self._guard, run)
         if event.moment is Moment.PROMPT:
@@ -163,6 +179,9 @@ class AgentHooks:
             answer = _Answer(self._tell_news(run, dialect, event_name))
         if for_person and dialect.shown:
             answer.members[dialect.shown] = for_person
+        if lesson := self._keys.lesson(run, dialect):
+            member = dialect.shown or "lesson"  # our extension for Pi shows only this
+            answer.members[member] = f"{lesson}\n{answer.members.get(member, '')}".rstrip()
         return answer
 
     def _begin_wait(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> str:
@@ -223,6 +242,7 @@ class AgentHooks:
             if short_denials.SEE_NEXT_RESULT in short_denials.shorten(refusal, dialect.max_reason):
                 self._notices.add(run.agent, f"synapse-git: An earlier call was refused: {objection}")
             return _Answer(dialect.deny(refusal), refusal)
+        self._keys.note_call(run)
         return _Answer(dialect.ask(f"synapse-git: {question}") if question else dialect.allow())
 
 

@@ -3,6 +3,8 @@
 A call that may discard work is denied. Any other call passes, because an agent without tools cannot even help with the
 repair. If the hub is only busy there is nothing to repair, so a call that needs a check is denied too, and the agent is
 asked to repeat it. This needs neither a hub nor Git, since either may be what failed.
+
+A prompt such as ``undo`` is blocked: without the hub, the model could only take a turn back by hand.
 """
 
 from __future__ import annotations
@@ -10,12 +12,15 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
-from synapse_git.agents import unchecked_calls
+from synapse_git.agents import agent_names, agent_tasks, unchecked_calls
 from synapse_git.base import cpu_time, texts
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS, MAX_HOOK_PAYLOAD_BYTES
+from synapse_git.base.errors import SynapseError
 from synapse_git.base.layout import guarded_root
+from synapse_git.repo import checkout, git, settings
 from synapse_hub.guard.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, decode, encode
 from synapse_hub.guard.rules.commands import table
@@ -25,6 +30,7 @@ from synapse_hub.guard.shell.parser import TooComplex, read
 TOO_SLOW = f"the check took more than {AGENT_CHECK_DEADLINE_SECONDS:g} s"
 TOO_LARGE = f"its input is over the limit of {MAX_HOOK_PAYLOAD_BYTES >> 20} MiB. Split it up"
 REPEAT = "Nothing was changed. Repeat the call. If it keeps failing, tell the user to run: synapse-git doctor"
+_SETTINGS_DEADLINE_S = 0.5
 
 # For a payload that cannot be decoded, only its words are left to go by.
 _DISCARDING_WORDS = re.compile(rb"(?:\b|\\[nt])(?:git|rm|mv|cp) ")
@@ -50,6 +56,11 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *
         event = dialect.own_event(document, event)
         found = dialect.read(document, event)
         found = found._replace(directory=os.path.realpath(found.directory or directory))
+        if dialect.prompt_block and _is_key(found):
+            return dialect.prompt_block.answer(
+                f"synapse-git: `{found.prompt.strip()}` was not run: {texts.said(why, most=None)}\n"
+                "Nothing was changed. Type it again. If it keeps failing: synapse-git doctor"
+            )
         discards = found.moment is Moment.BEFORE and _may_discard(found)
         if is_busy and found.moment is Moment.BEFORE and (discards or _needs_check(found)):
             reason = texts.said(why, most=None)
@@ -73,6 +84,19 @@ def _answer(dialect: Dialect, found: AgentEvent, event: str, why: str, *, discar
     if root and found.moment == (Moment.BEFORE if dialect.tells_before else Moment.AFTER):
         return dialect.tell(f"synapse-git: this call was not checked against the work of others: {why}", event)
     return dialect.allow() if found.moment is Moment.BEFORE else {}
+
+
+def _is_key(found: AgentEvent) -> bool:
+    """Is it a prompt that the hub might have taken, as far as can be told without the history?"""
+    if not found.typed_command or not guarded_root(found.directory):
+        return False
+    for session in agent_names.sessions(os.environ):
+        task = agent_tasks.of(os.environ, session.name)
+        if session.id == found.session and task and task.working:
+            return False
+    with suppress(SynapseError, OSError), git.deadline(_SETTINGS_DEADLINE_S):
+        return settings.KEYS.is_on(checkout.find(found.directory, os.environ).settings)
+    return True
 
 
 def _is_cut_off(payload: bytes) -> bool:

@@ -14,6 +14,7 @@ from typing import Any, ClassVar, NamedTuple
 import msgspec
 
 from synapse_git.agents.agent_program import AgentProgram
+from synapse_git.agents.prompt_keys import PromptBlock, command_of
 from synapse_git.base import texts
 
 _PATCHED = ("*** Add File: ", "*** Update File: ", "*** Delete File: ", "*** Move to: ")
@@ -64,6 +65,8 @@ class TaskKind(StrEnum):
 
 
 class BackgroundTask(NamedTuple):
+    """Something that goes on after the agent's turn."""
+
     kind: TaskKind
     id: str
 
@@ -85,7 +88,9 @@ class UnknownSender(Malformed):
 
 
 class AgentEvent(NamedTuple):
-    """``harness``: whose session it is; ``session``, ``subagent``: ids as it has them, '' where it gives none.
+    """What one hook reports, in the same form for all agents.
+
+    ``harness``: whose session it is; ``session``, ``subagent``: ids as it has them, '' where it gives none.
 
     ``directory``: where its tools run; ``edits``: files that its tool changes, or has changed; ``command``: what its
     shell runs; ``ran_s``: for how long its last command can have run at most.
@@ -104,6 +109,7 @@ class AgentEvent(NamedTuple):
     does not say. ``is_teammate``: the subagent whose turn ends stays, and waits for messages.
     At the end of a turn, ``answer`` is the agent's last message, and ``error`` what has cut the turn short.
     ``may_drop_answer``: the agent program may not pass this hook's answer on to the model.
+    ``is_unstoppable``: the model gets this prompt, whatever the hook answers.
     ``unreadable``: why we cannot tell what the tool changes; '' if we can, or it seems to change nothing.
     ``is_bad_call``: only this call is unreadable. We know its tool, and a model may misspell an argument.
 
@@ -138,12 +144,20 @@ class AgentEvent(NamedTuple):
     answer: str = ""
     error: str = ""
     may_drop_answer: bool = False
+    is_unstoppable: bool = False
     unreadable: str = ""
     is_bad_call: bool = False
     names_directory: bool = False
     hides_directory: bool = False
     is_in_copy: bool = False
     spawn: Spawn | None = None
+
+    @property
+    def typed_command(self) -> list[str]:
+        """The arguments of our command, if this is a prompt such as ``undo`` that a hook may take."""
+        if self.moment is not Moment.PROMPT or self.subagent or self.is_unstoppable:
+            return []
+        return command_of(self.prompt)
 
     @property
     def edited_paths(self) -> list[str]:
@@ -175,6 +189,8 @@ class Dialect:
     leaves_commands: ClassVar[bool] = False
     # The member of an answer that the agent's program shows to the person, '' if there is none.
     shown: ClassVar[str] = ""
+    # How a prompt such as `undo` is kept from its model. Set it only once `nox -s agents` has shown that it works.
+    prompt_block: ClassVar[PromptBlock | None] = None
     # Can a command run in another directory than the one that its hooks are told?
     hides_directory: ClassVar[bool] = False
     # Are the hooks of a subagent in a worktree told the session's directory?

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from synapse_git.agents.programs.codex import PROGRAM
+from synapse_git.agents.prompt_keys import PromptBlock
 from synapse_hub.guard.dialects.agent_event import PATCH, AgentEvent, Moment, patched
 from synapse_hub.guard.dialects.claude import ClaudeShaped
 
@@ -20,6 +21,8 @@ class Codex(ClaudeShaped):
     """An answer with a member that it does not know makes the tool run, so there is none but what its schema has."""
 
     program = PROGRAM
+    prompt_block = PromptBlock({"decision": "block"}, "reason")
+    headless_arguments = ("exec", "e", "review")
     moments: ClassVar[Mapping[str, Moment]] = {
         "PreToolUse": Moment.BEFORE,
         "PostToolUse": Moment.AFTER,

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from synapse_git.agents.programs.gemini import PROGRAM
+from synapse_git.agents.prompt_keys import PromptBlock
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment
 
 # What hooks have answered at the session's start, ours included, stands before the first prompt.
@@ -18,6 +19,8 @@ _CANCELLED = "Command cancelled by user."
 
 class Gemini(Dialect):
     program = PROGRAM
+    prompt_block = PromptBlock({"decision": "block"}, "reason")
+    headless_arguments = ("-p", "--prompt", "--experimental-acp")
     shown = "systemMessage"
     moments: ClassVar[Mapping[str, Moment]] = {
         "BeforeTool": Moment.BEFORE,

@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 from urllib.parse import unquote, urlsplit
 
 from synapse_git.agents.programs.pi import PROGRAM
+from synapse_git.agents.prompt_keys import PromptBlock
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment
 
 # Why a session ends when its process goes on with another, or with the same one.
@@ -15,6 +16,8 @@ _REPLACED = ("new", "resume", "fork", "reload")
 
 class Pi(Dialect):
     program = PROGRAM
+    prompt_block = PromptBlock({}, "reason")
+    headless_arguments = ("-p", "--print", "--mode")
     moments: ClassVar[Mapping[str, Moment]] = {
         "tool_call": Moment.BEFORE,
         "tool_result": Moment.AFTER,
@@ -38,6 +41,8 @@ class Pi(Dialect):
             edits=tuple(map(_as_path, found.edits)),
             failed=payload.get("failed") is True,
             may_drop_answer=payload.get("drops_answer") is True,
+            # Our extension cannot stop a queued prompt, and that of an earlier release stops none.
+            is_unstoppable=payload.get("can_block") is not True,
             has_successor=payload.get("reason") in _REPLACED,
         )
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from synapse_git.agents.programs.qwen import PROGRAM
+from synapse_git.agents.prompt_keys import PromptBlock
 from synapse_hub.guard.dialects.agent_event import (
     IF_UNATTENDED,
     AgentEvent,
@@ -23,6 +24,7 @@ _TRANSCRIPT = re.compile(r"/projects/[^/]+/chats/[^/]+\.jsonl$")
 
 class Qwen(ClaudeShaped):
     program = PROGRAM
+    prompt_block = PromptBlock({"decision": "block"}, "reason")
     edits: ClassVar[Mapping[str, str]] = {
         "edit": "file_path",
         "write_file": "file_path",
