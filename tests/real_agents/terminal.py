@@ -24,7 +24,7 @@ class Terminal:
         self._env = env
 
     def __enter__(self) -> Self:
-        self._tmux("new-session", "-d", "-x", "200", "-y", "200", self._command)
+        self._tmux("new-session", "-d", "-x", "100", "-y", "150", self._command)
         return self
 
     def __exit__(self, *_: object) -> None:
