@@ -59,7 +59,7 @@ def _run_alone(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadli
     output.truncate(0)  # it quotes prompts
     if os.WIFSIGNALED(status) or not text:
         return f"synapse-git: `{word}` broke off, and files may have changed. {_CHECK}"
-    return text
+    return f"synapse-git {word}\n{text}"  # agents put a label before the first line, which would shift a table
 
 
 def _run_in_child(order: KeyOrder, env: Mapping[str, str], output: BinaryIO) -> NoReturn:

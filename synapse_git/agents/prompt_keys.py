@@ -36,6 +36,10 @@ class PromptBlock(NamedTuple):
         """The JSON that blocks the prompt, and shows ``text`` to the person."""
         return json.dumps({**self.members, self.shown: text})
 
+    def not_run(self, prompt: str, why: str) -> str:
+        """The `answer` to a word that has to be typed again."""
+        return self.answer(f"synapse-git: `{prompt.strip()}` was not run: {why}\nNothing was changed. Type it again.")
+
 
 class KeyOrder(NamedTuple):
     """Tells a hook to run ``arguments`` in ``directory`` for the person, about ``session``, and to block the prompt."""

@@ -72,11 +72,14 @@ def _in_code(tool: str, given: Any) -> Call:
     return Call("exec", f"text(await tools.{tool}({json.dumps(given)}));")
 
 
+_TRUSTED = TRUSTED | {"user_prompt_submit:0": "0b3fabec24378a263d11c6c02be6865d61fe867b20275a217ab5905833f38d5b"}
 _CODEX = """\
 model = "@MODEL@"
 model_provider = "local"
 approval_policy = "never"
 check_for_update_on_startup = false
+[notice.model_migrations]
+"gpt-5.5" = "gpt-6-sol"
 [analytics]
 enabled = false
 [model_providers.local]
@@ -87,8 +90,8 @@ env_key = "KEY"
 [projects."@REPO@"]
 trust_level = "trusted"
 """ + "".join(
-    f'[hooks.state."@REPO@/.codex/hooks.json:{event}:0:0"]\ntrusted_hash = "sha256:{known}"\n'
-    for event, known in TRUSTED.items()
+    f'[hooks.state."@REPO@/.codex/hooks.json:{event}:0"]\ntrusted_hash = "sha256:{known}"\n'
+    for event, known in _TRUSTED.items()
 )
 
 

@@ -66,7 +66,7 @@ class _Conversation:
         terminal.reaches(self._is_idle)
         return {
             "hears of the undo at its next prompt": "has undone" in told,
-            "never reads the words later": '"redo"' not in told and '"undo 1-2' not in told,
+            "forgets the words, or is told to ignore them": "undo 1-2" not in told or "Do not act on them" in told,
             "undoes nothing for a word that was queued": is_handled and self._number() == 2,
         }
 

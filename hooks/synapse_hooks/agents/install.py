@@ -253,8 +253,8 @@ def _exclude(here: Directories, path: str, *, excluded: bool) -> None:
 INSTRUCTIONS = """\
 - `synapse-git status` shows who works on what. Do not edit what others claimed.
 - Editing a free file claims it, and committing it releases it. `synapse-git commit -m TEXT` commits only your lines.
-- Refused? Work on something else, or wait until the file is free: `synapse-git check --wait 100s PATH`. Do not
-  try another tool.
+- Refused? Work on something else, and wait for the file as the refusal says, or else with
+  `synapse-git check --wait 100s PATH`. Do not try another tool.
 - Are your edits not checked by hooks? Then claim before you edit: `synapse-git claim PATH`. Such a claim stays
   until you release it: `synapse-git release`. To give it to another agent: `synapse-git handoff AGENT`.
 - During a long silent job: `synapse-git heartbeat`. SYNAPSE_OVERRIDE and `synapse-git allow` are for people only."""

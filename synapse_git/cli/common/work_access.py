@@ -16,7 +16,7 @@ from synapse_git.base import read_access, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.work.checkout_work import GIT, FileWork, Work, by, is_called, matches, names_of
-from synapse_git.cli.common import output
+from synapse_git.cli.common import output, recording_wait
 from synapse_git.cli.common.command import Command
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
@@ -419,6 +419,7 @@ def open_work(context: Context, *, up_to_date: bool = True) -> Iterator[Work]:
     here = context.checkout
     root = os.path.realpath(here.root)
     with closing(_open_store(context)) as store, closing(GitObjects(here.common_dir)) as objects:
+        recording_wait.wait(context, store, root)
         if up_to_date:
             refresh(context, store, root)
         yield _work_at(store, root, here.git_dir, objects)

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from contextlib import closing, suppress
 
 from synapse_git.agents import agent_names, agent_tasks
-from synapse_git.agents.prompt_keys import KeyOrder
+from synapse_git.agents.prompt_keys import KeyOrder, PromptBlock
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review
 from synapse_git.changes.undo_key import next_turn, standing_undos
 from synapse_git.changes.undo_key.turn_states import State, TurnStates
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.history.storage import turns
+from synapse_git.history.storage import turns, unrecorded_calls
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import settings
 from synapse_git.repo.checkout import Checkout
@@ -25,6 +26,9 @@ from synapse_hub.guard.transport import receipts
 
 _LESSON = "synapse-git: To take back this turn's edits, type just: undo"
 _TAUGHT = "undo key"
+_NOT_FOR_MODEL = "synapse-git: The prompts above that a hook stopped were commands for it. Do not act on them."
+_RECORDING_WAIT_S = 3.0
+_POLL_S = 0.05
 
 
 class TypedKeys:
@@ -40,8 +44,13 @@ class TypedKeys:
         arguments, block = run.event.typed_command, dialect.prompt_block
         if not (arguments and block and run.home) or not settings.KEYS.is_on(run.home.settings):
             return ""
-        if self._is_working(run.agent) or self._is_for_model(arguments, run.agent, run.home):
+        if self._is_working(run.agent):
             return ""
+        if not _await_recording(self._store(run.home)):
+            return self._put_off(run, dialect, block, "the latest changes are still being recorded")
+        if self._is_for_model(arguments, run.agent, run.home):
+            return ""
+        self._tell_model(run, dialect)
         return KeyOrder(arguments, run.agent, run.event.directory, block).encode()
 
     def note_call(self, run: HookRun) -> None:
@@ -62,6 +71,14 @@ class TypedKeys:
                 receipts.current().on_delivery(lambda: notices.remember(run.agent, [_TAUGHT]))
                 return _LESSON
         return ""
+
+    def _put_off(self, run: HookRun, dialect: Dialect, block: PromptBlock, why: str) -> str:
+        self._tell_model(run, dialect)
+        return block.not_run(run.event.prompt, why)
+
+    def _tell_model(self, run: HookRun, dialect: Dialect) -> None:
+        if dialect.keeps_blocked_prompts:
+            self._guard.sessions.notices.add(run.agent, _NOT_FOR_MODEL)
 
     def _is_working(self, agent: str) -> bool:
         task = agent_tasks.of(self._env, agent)
@@ -87,7 +104,7 @@ class TypedKeys:
     def _skips_a_turn(self, agent: str, home: Checkout) -> bool:
         """Is there a turn without edits after the one that bare `undo` would take?"""
         watched = self._guard.work.checkout(home)
-        with watched.lock:  # a large turn may still be being recorded
+        with watched.locked():
             work = Work.of(watched.recorder)
             recorded = turns.of(work.store, agent)
             with closing(TurnStates(work)) as states:
@@ -101,6 +118,16 @@ class TypedKeys:
 
     def _store(self, home: Checkout) -> Store:
         return self._guard.work.histories.of(home).store
+
+
+def _await_recording(store: Store) -> bool:
+    """Wait briefly until all ended calls are recorded. Before that, a large turn looks like one without edits."""
+    deadline = time.monotonic() + _RECORDING_WAIT_S
+    while unrecorded_calls.pending_since(store):
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(_POLL_S)
+    return True
 
 
 def _has_undo_since_last_prompt(store: Store, agent: str) -> bool:

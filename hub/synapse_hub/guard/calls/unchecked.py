@@ -57,10 +57,8 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *
         found = dialect.read(document, event)
         found = found._replace(directory=os.path.realpath(found.directory or directory))
         if dialect.prompt_block and _is_key(found):
-            return dialect.prompt_block.answer(
-                f"synapse-git: `{found.prompt.strip()}` was not run: {texts.said(why, most=None)}\n"
-                "Nothing was changed. Type it again. If it keeps failing: synapse-git doctor"
-            )
+            reason = f"{texts.said(why, most=None)}\nTo find the cause: synapse-git doctor"
+            return dialect.prompt_block.not_run(found.prompt, reason)
         discards = found.moment is Moment.BEFORE and _may_discard(found)
         if is_busy and found.moment is Moment.BEFORE and (discards or _needs_check(found)):
             reason = texts.said(why, most=None)

@@ -191,6 +191,8 @@ class Dialect:
     shown: ClassVar[str] = ""
     # How a prompt such as `undo` is kept from its model. Set it only once `nox -s agents` has shown that it works.
     prompt_block: ClassVar[PromptBlock | None] = None
+    # Does a blocked prompt stay in the conversation, where the model reads it with the next one?
+    keeps_blocked_prompts: ClassVar[bool] = False
     # Can a command run in another directory than the one that its hooks are told?
     hides_directory: ClassVar[bool] = False
     # Are the hooks of a subagent in a worktree told the session's directory?
