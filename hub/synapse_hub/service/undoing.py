@@ -108,7 +108,7 @@ def _check_owner(here: Checkout, actor: str, writer: str) -> None:
 
 
 def _log_undo(store: Store, request: Request, outcome: Outcome) -> None:
-    has_rest = any(place.why != "doubtful" for place in outcome.left)
+    has_rest = request.only_sure or any(place.why != "doubtful" for place in outcome.left)
     whole_turns = () if request.pathspecs or outcome.changes or has_rest else tuple(outcome.turns)
     part = _turns_in_words(outcome.turns)
     if part and outcome.changes:

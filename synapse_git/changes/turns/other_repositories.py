@@ -14,10 +14,14 @@ from synapse_git.history.storage.turns import Turn
 
 
 class TurnElsewhere(NamedTuple):
-    """``root``: of a checkout that it has changed. ``number``: the turn's in that repository."""
+    """A checkout of another repository that a turn has changed.
+
+    ``number``: the turn's in that repository. ``history``: the folder of that repository's history.
+    """
 
     root: str
     number: int
+    history: str
 
 
 def find(store: Store, agent: str, first: Turn, *, and_later: bool = False) -> list[TurnElsewhere]:
@@ -41,5 +45,5 @@ def _find_in(store: Store, agent: str, start: float, *, and_later: bool) -> list
         if turn.start == start or (and_later and turn.start > start):
             end = math.inf if and_later else turn.end
             roots = turn_review.written_roots(store, agent, turn.start, end)
-            return [TurnElsewhere(root, turn.number) for root in roots]
+            return [TurnElsewhere(root, turn.number, store.folder) for root in roots]
     return []

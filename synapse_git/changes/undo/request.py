@@ -177,6 +177,7 @@ class Left(msgspec.Struct, frozen=True):
 
     ``turns``: the agent's own later turns that have built on the changes. ``lines``: the text at stake.
     ``correction``: only the person has built on them.
+    ``neighbour``: the other change only touches them, in a file without a parser.
     """
 
     path: str
@@ -187,6 +188,7 @@ class Left(msgspec.Struct, frozen=True):
     turns: Sequence[int] = ()
     lines: Sequence[str] = ()
     correction: bool = False
+    neighbour: bool = False
 
 
 class Updated(msgspec.Struct, frozen=True):

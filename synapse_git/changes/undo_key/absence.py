@@ -24,7 +24,7 @@ _BY_STATE = {
     State.ONLY_IGNORED: "it changed only files that Git ignores",
     State.ONLY_DOUBTFUL: "what changed during it may be yours",
     State.ONLY_SHARED: "what changed during it may be another agent's",
-    State.ELSEWHERE: "it changed no file in this repository",
+    State.ELSEWHERE: "what is left to undo is in another checkout",
     State.FORGOTTEN: "the history no longer has its changes",
 }
 

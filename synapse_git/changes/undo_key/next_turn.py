@@ -36,12 +36,14 @@ def among(
 ) -> NextTurn | None:
     """The newest of ``candidates`` (oldest first) that is left to undo. ``actor``: the agent that asks, or ''."""
     passed: list[Turn] = []
-    for turn in reversed(candidates):
+    older = list(candidates)
+    while older:
+        turn = older.pop()
         state = states.of(turn)
         if state is State.NO_CHANGES:
             passed.append(turn)
-        elif state is State.UNDONE:
-            passed.clear()  # the press that undid this turn has named them
+        elif state is State.UNDONE or states.is_left_behind(turn, state, older):
+            passed.clear()  # an earlier press has named them
         elif _is_from_earlier_session(store, turn, candidates, actor, env):
             return NextTurn(turn, passed, Halt.EARLIER_SESSION)
         elif state is not State.CHANGES:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.base import texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.changes.undo.request import Left
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
 
 _PROMPT_CHARACTERS = 60
 _QUOTED_PROMPTS = 8
+_NAMED_FILES = 20
 _FIXED = {
     "unconfirmed": "it changed during a call that may not have run yet. Try again later, or add --force",
     "inherited": "some of it is adopted. If an ended session wrote that, name the file; otherwise ask the user",
@@ -57,6 +58,18 @@ def why(place: Left, writer: str, reader: str = "") -> str:
     if place.turns:
         sentence = f"{_others(place, writer, reader)} built on it here"
     return f"{sentence} ({detail})" if detail else sentence
+
+
+def about_guesses(paths: Sequence[str], writer: str) -> str:
+    """Warn that these files may hold a save of the person's."""
+    return (
+        f"{_listed(paths)} changed while a command of {texts.said(writer)} ran. "
+        "If you saved there at that moment, some of it may be yours."
+    )
+
+
+def _listed(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)], _NAMED_FILES)
 
 
 def _edit(place: Left, writer: str, reader: str) -> str:

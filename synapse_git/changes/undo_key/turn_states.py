@@ -1,14 +1,16 @@
-"""What the record says of a turn, as far as a bare `undo` has to know. No undo is planned here."""
+"""What the record says of a turn, as far as a bare `undo` has to know."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from enum import Enum, auto
 
-from synapse_git.changes.turns import other_repositories
+from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.file_versions import FileVersions, Version
 from synapse_git.changes.turns.review import TurnReview, TurnSummary, entries_of
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
+from synapse_git.changes.undo.request import Request
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.turns import Turn
@@ -23,6 +25,7 @@ class State(Enum):
     ONLY_IGNORED = auto()
     ONLY_DOUBTFUL = auto()
     ONLY_SHARED = auto()
+    # What is not undone is in checkouts that an undo from here does not reach.
     ELSEWHERE = auto()
     FORGOTTEN = auto()
 
@@ -40,18 +43,61 @@ class TurnStates:
         self._review.close()
 
     def of(self, turn: Turn) -> State:
-        (summary,) = self._review.summaries([turn], lambda _, path: matches(path, self._pathspecs), counted=False)
+        summary = self._summary(turn)
         if summary.parts and not self._is_only_hooks_work(turn):
             return self._with_files(summary)
         if self._pathspecs:
             return State.NO_CHANGES
         if not summary.is_complete:
             return State.FORGOTTEN
-        if other_repositories.find(self._work.store, turn.agent, turn, and_later=False):
-            return State.ELSEWHERE
+        if others := self._undone.in_other_repositories(turn):
+            return State.UNDONE if set(others.values()) == {Extent.WHOLE} else State.ELSEWHERE
         if turn.checked_out or self._has_git_changed_files(turn):
             return State.ONLY_GIT
         return State.NO_CHANGES
+
+    def rest_elsewhere(self, turn: Turn) -> dict[str, int]:
+        """Find the other checkouts in which the turn is not undone. Returns its number in each, by root."""
+        places = {}
+        for root in self._undone.roots_with_rest(self._summary(turn)):
+            if root != self._work.tree.root and os.path.lexists(f"{root}/.git"):
+                places[root] = turn.number
+        for place, extent in self._undone.in_other_repositories(turn).items():
+            if extent is not Extent.WHOLE:
+                places[place.root] = place.number
+        return places
+
+    def is_left_behind(self, turn: Turn, state: State, older: Sequence[Turn]) -> bool:
+        """Would `undo` stop at this turn, although one of the ``older`` ones was undone after it?"""
+        passed_at = max(map(self._undone.wholly_undone_at, older), default=0.0)
+        if passed_at <= max(turn.start, self._undone.last_undone_at(turn)):
+            return False
+        for stored in self._work.store.entries_naming(turn.agent, passed_at, turn.end):
+            if not stored.entry.is_by_key and not stored.entry.ignored:
+                return False  # the turn went on
+        if state is not State.CHANGES:
+            return True
+        if self.rest_elsewhere(turn):
+            return False
+        from synapse_git.changes.undo import planning  # slow to load
+
+        # Its changes may be gone in another way, such as into the stash.
+        return planning.plan(self._work, Request(turn.agent, pathspecs=self._pathspecs, turn=turn.number)).is_empty
+
+    def _summary(self, turn: Turn) -> TurnSummary:
+        (summary,) = self._review.summaries([turn], lambda _, path: matches(path, self._pathspecs), counted=False)
+        return summary
+
+    def _is_within_reach(self, summary: TurnSummary) -> bool:
+        """`undo` acts here. It goes to another worktree only for a turn that has written nothing here."""
+        tree, rest = self._work.tree, self._undone.roots_with_rest(summary)
+        if tree.root in self._undone.by_root(summary):
+            return tree.root in rest
+        for root in rest:
+            is_removed = not os.path.lexists(f"{root}/.git")  # `undo` then says so
+            if is_removed or whereabouts.is_worktree_of(tree.common_dir, root):
+                return True
+        return False
 
     def _is_only_hooks_work(self, turn: Turn) -> bool:
         """What a commit's hooks rewrite goes with the turns that wrote those lines."""
@@ -64,11 +110,13 @@ class TurnStates:
         return kinds == {EntryKind.HOOK}
 
     def _with_files(self, summary: TurnSummary) -> State:
-        extent = self._undone.extent(summary)
+        extent = self._undone.extent(summary, in_all_repositories=not self._pathspecs)
         if any(part.sides or part.not_kept for part in summary.parts):
-            return State.UNDONE if extent is Extent.WHOLE else State.CHANGES
+            if extent is Extent.WHOLE:
+                return State.UNDONE
+            return State.CHANGES if self._is_within_reach(summary) else State.ELSEWHERE
         if extent is not Extent.NONE:
-            return State.UNDONE
+            return State.ELSEWHERE if self.rest_elsewhere(summary.turn) else State.UNDONE
         if any(part.doubts for part in summary.parts):
             return State.ONLY_DOUBTFUL
         if any(part.uncertain for part in summary.parts):

@@ -57,11 +57,16 @@ class StakedLine(NamedTuple):
 
 
 class WaysOn(NamedTuple):
-    """``comment``: asks the agent to take the turn out; '' unless its later turns have built on it."""
+    """What can be done about an undo that has met obstacles.
+
+    ``comment``: asks the agent to take the turn out; '' unless its later turns have built on it.
+    ``alone``: a forced undo of only what was asked, if just neighbouring changes are in the way. Show its patch first.
+    """
 
     ways: list[Way]
     at_stake: list[StakedLine]
     comment: str = ""
+    alone: Way | None = None
 
 
 def is_complete(outcome: Outcome) -> bool:
@@ -72,6 +77,20 @@ def is_complete(outcome: Outcome) -> bool:
 def changed_paths(outcome: Outcome) -> list[str]:
     """The files that were undone, or would be."""
     return [file.path for file in (outcome.preview or outcome).done]
+
+
+def guessed_paths(plan: Outcome) -> list[str]:
+    """The files of an undo that changed while a command ran, and so may hold a save of the person's."""
+    return [file.path for file in (plan.preview or plan).done if file.guessed]
+
+
+def keeping_guesses(request: Request, attempt: Attempt) -> Way | None:
+    """Plan the undo without the changes that may be the person's saves. None if the rest cannot go alone."""
+    narrower = request._replace(only_sure=True, dry_run=False)
+    plan = attempt(narrower._replace(dry_run=True))
+    if not changed_paths(plan):
+        return None
+    return Way(narrower, "Keep these files, and undo the rest?", "To undo only the rest", plan)
 
 
 def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> WaysOn:
@@ -88,8 +107,26 @@ def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> Wa
             ways.append(way)
     if not outcome.refused and (rest := _take_what_was_spared(request, outcome, attempt)):
         ways.append(rest)
-    return WaysOn(
-        ways, _lines_at_stake(work, met, ways, _as_left(work, request, outcome)), _comment(work, request, outcome, met)
+    at_stake = _lines_at_stake(work, met, ways, _as_left(work, request, outcome))
+    return WaysOn(ways, at_stake, _comment(work, request, outcome, met), _past_neighbours(request, outcome, attempt))
+
+
+def _past_neighbours(request: Request, outcome: Outcome, attempt: Attempt) -> Way | None:
+    """No parser can tell whether changes that touch are independent, but the person can, from the patch."""
+    if not outcome.turns or (outcome.changes and not request.lines):  # the request no longer names the chosen hunks
+        return None
+    if _left_as(outcome, "committed") and not request.committed:
+        request = request._replace(committed=True)
+        outcome = attempt(request._replace(dry_run=True))
+    if not outcome.refused or not all(place.neighbour for place in outcome.left):
+        return None
+    forced = request._replace(force=True)
+    plan = attempt(forced._replace(dry_run=True))
+    if not changed_paths(plan) or not all(place.neighbour for place in plan.forced):
+        return None
+    what = "this turn" if len(plan.turns) == 1 else "these turns"
+    return Way(
+        forced, f"Undo only {what}?", f"To undo only {what}, check this patch and then leave out --dry-run", plan
     )
 
 

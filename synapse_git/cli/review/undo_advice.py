@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import glob
+import os
 from contextlib import closing
 from itertools import islice
 from typing import NamedTuple
@@ -53,10 +54,13 @@ class UndoAdvice(NamedTuple):
 
     def after(self, outcome: Outcome) -> list[str]:
         """What can be done about the changes that ``outcome`` has left."""
-        ways = ways_on.find(self.work, self.asked, outcome, self._call.plan).ways
-        lines = [*map(self._offer, ways)]
+        found = ways_on.find(self.work, self.asked, outcome, self._call.plan)
+        lines = [*map(self._offer, found.ways)]
+        if found.alone:
+            as_dry_run = self._replace(asked=self.asked._replace(dry_run=True))
+            lines.insert(0, as_dry_run._offer(found.alone))
         has_conflict = any(place.why in ("built_on", "shared", "written_again") for place in outcome.left)
-        is_stuck = not ways and not ways_on.is_complete(outcome)
+        is_stuck = not found.ways and not ways_on.is_complete(outcome)
         if is_stuck or (outcome.refused and has_conflict):
             diff = self._diff(self.asked, outcome)
             lines.insert(0, f"To edit the files yourself instead, see what it changed: {diff}")
@@ -85,6 +89,17 @@ class UndoAdvice(NamedTuple):
                 if lines := self.for_turn(earlier):
                     return lines
         return []
+
+    def for_other_checkouts(self, turn: Turn) -> list[str]:
+        """How to undo what is left of a turn in submodules, other worktrees and other repositories."""
+        with closing(TurnStates(self.work, self.asked.pathspecs)) as states:
+            numbers = states.rest_elsewhere(turn)
+        lines = []
+        for root, number in numbers.items():
+            words = ["undo", turn.agent, *manner_of(self.asked), "--turn", str(number)]
+            command = CommandLine(words, self.asked.pathspecs, os.path.relpath(root))
+            lines.append(f"To undo it in {work_access.typed_path(root)}: {command}")
+        return lines
 
     def for_listing(self) -> list[str]:
         """Where to look next if no undo is left to offer."""

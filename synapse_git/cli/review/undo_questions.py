@@ -1,4 +1,4 @@
-"""What `undo` asks the person on a terminal. The default is always no."""
+"""What `undo` asks the person on a terminal. Enter never changes anything."""
 
 from __future__ import annotations
 
@@ -14,8 +14,6 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import undo_patch
 from synapse_git.cli.review.undo_call import UndoCall
 from synapse_git.cli.review.undo_report import UndoReport, limited
-
-_SHOWN_GUESSES = 20
 
 
 class Declined(Exception):
@@ -43,11 +41,11 @@ def about_obstacles(call: UndoCall, request: Request, *, passes_an_answer: bool)
     report = UndoReport(call.context, call.work, request, plan)
     if not ways_on.is_complete(plan):
         found = ways_on.find(call.work, request, plan, call.plan)
-        if _way_past_obstacles(found) or found.comment:
+        if _way_past_obstacles(found) or found.comment or found.alone:
             return _choose_way(call, report, found)
     paths = ways_on.changed_paths(plan)
-    if paths and passes_an_answer:
-        _mention_guesses(request, plan)
+    asks_about_guesses = ways_on.guessed_paths(plan) and not request.force
+    if paths and passes_an_answer and not asks_about_guesses:
         if not confirmation.confirm(f"Undo {report.subject}, in {output.listed(paths)}?"):
             raise Declined
         _check_unchanged(call, request, plan)
@@ -63,7 +61,7 @@ def about_your_saves(call: UndoCall, request: Request) -> Request:
         output.message("\n".join(UndoReport(call.context, call.work, request, plan).places(doubtful)))
         wider = request._replace(with_doubtful=True)
         wider_plan = call.plan(wider)
-        request = request._replace(with_doubtful=confirmation.confirm("Undo these changes too?"))
+        request = request._replace(with_doubtful=_takes_all(can_keep=bool(ways_on.changed_paths(plan))))
         _check_unchanged(call, wider, wider_plan)
     return request
 
@@ -151,16 +149,24 @@ def _way_past_obstacles(found: WaysOn) -> Way | None:
 def _choose_way(call: UndoCall, report: UndoReport, found: WaysOn) -> Request:
     way, agent = _way_past_obstacles(found), texts.said(report.request.writer)
     _show_obstacles(report, found, way)
-    if way is None:
-        answer = "a" if confirmation.confirm(f"Ask {agent} to take it out?") else ""
-    elif found.comment:
-        answer = confirmation.choose(f"{way.question}\nOr type a to ask {agent} to take it out.", ("yes", "ask"))
-    else:
-        answer = confirmation.choose(way.question, ("yes",))
-    if answer == "a":
-        raise Declined(_ask_agent(call, report, found), exit_status=0)
-    if way is None or answer != "y":
+    if found.alone:
+        _show_alone(found.alone)
+    # The first choice is the question, which a yes answers. The others get a letter each.
+    questions, answers = [], ["yes"]
+    first = way or found.alone
+    questions.append(first.question if first else f"Ask {agent} to take it out?")
+    if way and found.alone:
+        questions.append("Or type o to undo only this turn, as in the patch.")
+        answers.append("only")
+    if first and found.comment:
+        questions.append(f"Or type a to ask {agent} to take it out.")
+        answers.append("ask")
+    answer = confirmation.choose("\n".join(questions), answers)
+    if not answer:
         raise Declined
+    way = found.alone if answer == "o" else first
+    if answer == "a" or way is None:
+        raise Declined(_ask_agent(call, report, found), exit_status=0)
     _check_unchanged(call, way.request, way.plan)
     return way.request
 
@@ -201,6 +207,15 @@ def _show_obstacles(report: UndoReport, found: WaysOn, way: Way | None) -> None:
     _mention_guesses(way.request, way.plan)
 
 
+def _show_alone(alone: Way) -> None:
+    patch = alone.plan.preview.patch if alone.plan.preview else b""
+    lines = ["The changes may just be neighbours. To undo only this turn, this patch would be applied:"]
+    for line in patch.decode(errors="replace").splitlines():
+        lines.append(f"  {texts.said_indented(line.expandtabs(4))}")
+    output.message("\n".join(lines))
+    _mention_guesses(alone.request, alone.plan)
+
+
 def _is_gone(file: Done) -> bool:
     return file.result == "deleted" and not file.moved_to
 
@@ -214,7 +229,7 @@ def _ask_agent(call: UndoCall, report: UndoReport, found: WaysOn) -> str:
 
 
 def _about_guesses(call: UndoCall, request: Request, plan: Outcome) -> Request:
-    guessed = {file.path for file in (plan.preview or plan).done if file.guessed}
+    guessed = ways_on.guessed_paths(plan)
     if request.force or not guessed:
         return request
     output.message(f"About to undo {UndoReport(call.context, call.work, request, plan).subject}.")
@@ -222,17 +237,24 @@ def _about_guesses(call: UndoCall, request: Request, plan: Outcome) -> Request:
         if offer.path in guessed:
             undo_patch.show(offer, call.context.env)
     _mention_guesses(request, plan)
-    takes_guesses = confirmation.confirm("Undo these changes too?")
+    takes_all = _takes_all(can_keep=ways_on.keeping_guesses(request, call.plan) is not None)
     _check_unchanged(call, request, plan)
-    return request._replace(only_sure=not takes_guesses)
+    return request._replace(only_sure=not takes_all)
 
 
-def _mention_guesses(request: Request, plan: Outcome) -> bool:
-    """Returns whether there are any."""
-    guessed = [file.path for file in (plan.preview or plan).done if file.guessed]
-    if guessed:
-        output.message(
-            f"{output.listed(guessed, most=_SHOWN_GUESSES)} changed while a command of {texts.said(request.writer)} "
-            "ran. If you saved there at that moment, some of it may be yours."
+def _takes_all(*, can_keep: bool) -> bool:
+    """Ask whether the files that were just named go too. False: they stay, and the rest goes. Raises: Declined."""
+    if can_keep:
+        answer = confirmation.choose(
+            "Undo all of it? Or type k to keep these files, and undo the rest.", ("yes", "keep")
         )
-    return bool(guessed)
+    else:
+        answer = confirmation.choose("Undo all of it?", ("yes",))
+    if not answer:
+        raise Declined
+    return answer == "y"
+
+
+def _mention_guesses(request: Request, plan: Outcome) -> None:
+    if guessed := ways_on.guessed_paths(plan):
+        output.message(reasons.about_guesses(guessed, request.writer))

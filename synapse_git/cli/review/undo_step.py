@@ -17,8 +17,7 @@ from synapse_git.changes.work.checkout_work import Work
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import undo_ranges
-from synapse_git.cli.review.other_repositories import OtherRepositories
-from synapse_git.cli.review.undo_advice import UndoAdvice, manner_of
+from synapse_git.cli.review.undo_advice import UndoAdvice
 from synapse_git.cli.review.undo_call import UndoCall
 from synapse_git.cli.review.undo_questions import Declined
 from synapse_git.cli.review.undo_report import UndoReport
@@ -117,11 +116,10 @@ def _explain_halt(advice: UndoAdvice, step: NextTurn) -> list[str]:
 
 
 def _ways_back(advice: UndoAdvice, turn: Turn) -> list[str]:
-    """For a turn whose files are ignored, may be the person's, or are in another repository."""
+    """For a turn whose files are ignored, may be the person's, or are in another checkout."""
     context, work, asked = advice.where(turn)
     request = asked._replace(writer=turn.agent, turn=turn.number, lists_changes=False)
     plan = UndoCall(context, work).plan(request)
     report = UndoReport(context, work, request, plan)
     commands = advice.for_turn(turn) or UndoAdvice(context, work, request).after(plan)
-    others = OtherRepositories.of(work.store, turn.agent, turn.number, ["undo", turn.agent, *manner_of(asked)])
-    return [*report.places(plan.left), *report.kept_versions(), *commands, *others.lines()]
+    return [*report.places(plan.left), *report.kept_versions(), *commands, *advice.for_other_checkouts(turn)]

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import time
+from collections import defaultdict
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from enum import StrEnum
@@ -13,6 +15,9 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.history.storage.store import HistoryError, Store, Stored
 
 FORMAT = 1
+
+TurnKey = tuple[str, int]
+"""An agent's name and the number of one of its turns."""
 
 _KIND = "activity"
 _MAX_NAMED_FILES = 3
@@ -75,29 +80,53 @@ def read(store: Store) -> list[Activity]:
     return [activity for activity in activities if activity.format <= FORMAT]
 
 
-def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -> set[tuple[str, int]]:
-    """By agent and number, the turns that an undo since that Unix time took out whole, and that are still out.
+def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -> dict[TurnKey, dict[int, float]]:
+    """Find the turns that were undone as a whole since that Unix time, and are still out.
 
+    Each has the time of that undo, by worktree: it covers only what the turn had written there until then.
     ``stands``: does the undo with this entry still stand in its file?
     """
-    undone_at: dict[tuple[str, int], float] = {}
-    for activity in sorted(read(store), key=lambda activity: activity.at):
-        for number in activity.whole_turns:
-            undone_at[activity.writer, number] = activity.at
-    if not undone_at:
-        return set()
-    # A turn may have been undone, brought back and undone again. Its last undo of each file counts.
-    last_undos = {}
+    times_by_turn = _times_of_whole_undos(store, since)
+    if not times_by_turn:
+        return {}
+    undos_by_turn = defaultdict[TurnKey, list[Stored]](list)
+    redone_at: dict[str, float] = {}
     for worktree in store.worktrees():
-        redone_at = store.redone_calls(worktree.id, since)
+        redone_at.update(store.redone_calls(worktree.id, since))
         for stored in store.undo_entries(worktree.id, since):
-            call = stored.entry.call
             for turn in stored.entry.undone_turns:
-                if call in redone_at and redone_at[call] < undone_at.get(turn, 0.0):
-                    continue  # the later undo may have found this file under a new name
-                last_undos[turn, worktree.id, stored.path] = stored
-    undone = {turn for turn, at in undone_at.items() if at >= since}
-    for (turn, _, _), stored in last_undos.items():
-        if not stands(stored):
-            undone.discard(turn)
-    return undone
+                undos_by_turn[turn].append(stored)
+    found = {}
+    for turn, times in times_by_turn.items():
+        undone_at = _by_worktree(times, undos_by_turn[turn])
+        # A turn may have been undone, brought back and undone again. Its last undo of each file counts.
+        last_undos = {}
+        for stored in undos_by_turn[turn]:
+            if redone_at.get(stored.entry.call, math.inf) < undone_at.get(stored.worktree, 0.0):
+                continue  # the later undo may have found this file under a new name
+            last_undos[stored.worktree, stored.path] = stored
+        for stored in last_undos.values():
+            if not stands(stored):
+                undone_at.pop(stored.worktree, None)
+        if undone_at:
+            found[turn] = undone_at
+    return found
+
+
+def _times_of_whole_undos(store: Store, since: float) -> dict[TurnKey, list[float]]:
+    times = defaultdict[TurnKey, list[float]](list)
+    for activity in read(store):
+        if activity.at >= since:
+            for number in activity.whole_turns:
+                times[activity.writer, number].append(activity.at)
+    return times
+
+
+def _by_worktree(times: Collection[float], undos: Collection[Stored]) -> dict[int, float]:
+    """The last of these activities' times in each worktree. An activity names none, but follows its undo's entries."""
+    latest = {}
+    for at in sorted(times):
+        if earlier := [stored for stored in undos if stored.entry.at <= at]:
+            newest = max(earlier, key=lambda stored: stored.id)
+            latest[newest.worktree] = at
+    return latest

@@ -138,7 +138,8 @@ class Ties:
             conflict = turns.built_on(tie.path, builders, tie.line, tie.detail)
         else:
             conflict = Left(tie.path, "built_on", names_of(builders), tie.line, tie.detail)
-        return msgspec.structs.replace(conflict, lines=[text.decode(errors="replace") for text in texts])
+        lines = [text.decode(errors="replace") for text in texts]
+        return msgspec.structs.replace(conflict, lines=lines, neighbour=tie.reason == "unparsed")
 
     def _writer_of(self, turns: ChosenTurns, path: str, text: bytes) -> Writers:
         """The other turn or writer that has last added this line. Nobody if that is not on record."""

@@ -1,0 +1,87 @@
+"""An undo covers what the turn had written until then, in that checkout. Bare `undo` does not pass over the rest."""
+
+import pytest
+
+OLD = ("a", "line 2", "OLD")
+
+
+def test_what_a_turn_writes_after_its_undo_goes_next(talk):
+    talk.turn("old", OLD)
+    talk.turn("new", ("a", "line 9", "TRIED"), "synapse-git undo --last")
+    talk.agent.edit("a", "line 20\n", "LATER\n")  # as after a background task has woken the agent
+    talk.agent.edit("sub/b", "line 20\n", "LATER\n")
+    talk.agent.event("Stop")
+    talk.press("undo", "--", "sub")
+    assert "(partly undone)" in talk.press("turns")
+    talk.press("undo")
+    assert talk.changed() == ["OLD"]
+    talk.press("redo")
+    talk.press("undo")
+    assert talk.changed() == ["OLD"]
+    talk.press("undo")
+    assert talk.changed() == []
+
+
+def test_ignored_files_writes_that_cancel_out_and_your_retyped_line_are_no_rest(talk):
+    talk.turn("old", OLD)
+    edits = ("a", "line 9", "LIKED"), ("a", "line 20", "WRONG")
+    talk.turn("new", *edits, "synapse-git undo --last", "echo x >scratch", "rm scratch", "echo K=1 >.env")
+    talk.save("a", "line 9", "LIKED")
+    talk.press("undo")
+    assert talk.changed() == ["LIKED"]
+
+
+@pytest.mark.parametrize(
+    ("other", "setup"),
+    [
+        ("lib", 'git -c protocol.file.allow=always submodule -q add "$PWD" lib; git commit -qm lib'),
+        ("../topic", "git worktree add -q ../topic"),
+        ("../clone", "git clone -q . ../clone; cd ../clone; synapse-git install"),
+    ],
+    ids=["submodule", "worktree", "repository"],
+)
+def test_the_rest_in_another_checkout_stops_it_until_that_is_undone(talk, other, setup):
+    talk.by_hand(setup)
+    talk.turn("old", OLD)
+    talk.turn("both", ("a", "line 9", "HERE"), (f"{other}/a", "line 9", "THERE"))
+    talk.press("undo")
+    assert "(partly undone)" in talk.press("turns")
+    said = talk.press("undo", code=1)
+    assert talk.changed() == ["OLD"] and "another checkout" in said
+    talk.follow(said)
+    assert talk.changed(f"{other}/a") == []
+    talk.press("undo")
+    assert talk.changed() == []
+
+
+def test_a_turn_in_a_submodule_alone_gets_its_command(talk):
+    talk.by_hand('git -c protocol.file.allow=always submodule -q add "$PWD" lib; git commit -qm lib')
+    talk.turn("inner", ("lib/a", "line 9", "THERE"))
+    assert "no longer" not in talk.press("undo", "1")
+    talk.follow(talk.press("undo", code=1))
+    assert talk.changed("lib/a") == []
+
+
+@pytest.mark.parametrize("step", ["echo K=1 >.env", "echo NEW >>sub/b"])
+def test_it_passes_a_stop_once_an_older_turn_was_undone_by_number(talk, step):
+    talk.three_turns()
+    talk.turn("stop", step)
+    talk.by_hand("git restore sub/b")
+    talk.follow(talk.press("undo", code=1))
+    talk.press("undo")
+    assert talk.changed() == ["ONE"]
+
+
+def test_enter_changes_nothing_and_k_keeps_what_may_be_your_save(box, talk):
+    box.write("generate.py", "open('made', 'w').write('MADE')\n")
+    talk.by_hand("git add . && git commit -qm generator")
+    talk.turn("old", OLD)
+    talk.turn("new", ("a", "line 9", "NEW"), "python3 generate.py")
+    for words in (["undo"], ["undo", "--last"]):
+        assert "Nothing was changed" in talk.answering("", *words)
+        assert talk.changed() == ["OLD", "NEW"]
+    talk.answering("k", "undo")
+    assert talk.changed() == ["OLD"] and talk.changed("made") == ["MADE"]
+    assert "(partly undone)" in talk.press("turns")
+    talk.answering("y", "undo")
+    assert talk.changed() == ["OLD"] and not (talk.root / "made").exists()
