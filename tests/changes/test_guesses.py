@@ -45,14 +45,14 @@ def test_a_generators_files_are_undone_and_listed_apart(generated):
     assert generated.status() == []
 
 
-@pytest.mark.parametrize(("answer", "status"), [(b"n\n", ["?? generated.txt"]), (b"y\n", [])])
+@pytest.mark.parametrize(("answer", "status"), [(b"k\n", ["?? generated.txt"]), (b"y\n", [])])
 def test_a_terminal_is_asked_about_them_first(box, generated, answer, status):
     outer, inner = pty.openpty()
     words = [PROGRAMS / "synapse-git", "undo", "ana"]
     with subprocess.Popen(words, stdin=inner, stdout=inner, stderr=inner, cwd=box.cwd, env=box.env) as undo:
         os.close(inner)
         shown = b""
-        while b"[y/N]" not in shown:
+        while b"[y/k/N]" not in shown:
             shown += os.read(outer, 1000)
         os.write(outer, answer)
     os.close(outer)

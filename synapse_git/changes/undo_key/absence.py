@@ -25,6 +25,7 @@ _BY_STATE = {
     State.ONLY_DOUBTFUL: "what changed during it may be yours",
     State.ONLY_SHARED: "what changed during it may be another agent's",
     State.ELSEWHERE: "what is left to undo is in another checkout",
+    State.UNRECORDED: "some of its changes could not be recorded, and may count as yours",
     State.FORGOTTEN: "the history no longer has its changes",
 }
 

@@ -12,6 +12,7 @@ from synapse_git.changes.turns.review import TurnReview, TurnSummary, entries_of
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
 from synapse_git.changes.undo.request import Request
 from synapse_git.changes.work.checkout_work import Work, matches
+from synapse_git.history.storage import unrecorded_calls
 from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.turns import Turn
 
@@ -28,6 +29,7 @@ class State(Enum):
     # What is not undone is in checkouts that an undo from here does not reach.
     ELSEWHERE = auto()
     FORGOTTEN = auto()
+    UNRECORDED = auto()
 
 
 class TurnStates:
@@ -43,6 +45,13 @@ class TurnStates:
         self._review.close()
 
     def of(self, turn: Turn) -> State:
+        """Tell whether the turn has something to undo, or else why not."""
+        state = self._as_recorded(turn)
+        if state is not State.UNDONE and unrecorded_calls.has_failed(self._work.store, turn):
+            return State.UNRECORDED
+        return state
+
+    def _as_recorded(self, turn: Turn) -> State:
         summary = self._summary(turn)
         if summary.parts and not self._is_only_hooks_work(turn):
             return self._with_files(summary)

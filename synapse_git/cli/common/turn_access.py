@@ -76,7 +76,7 @@ def _is_file(context: Context, work: Work, word: str) -> bool:
 
 def implied_agent(context: Context, work: Work) -> str:
     """Whose turn is meant: the acting agent's, or the latest if all others had ended before it. Raises: UsageError."""
-    if agent := work_access.acting_agent(context):
+    if agent := work_access.meant_session(context):
         return agent
     by_agent = turns.by_agent(work.store)
     agents = sessions_of(by_agent)

@@ -25,6 +25,7 @@ from synapse_git.cli.common.history_access import current_directory
 from synapse_git.cli.review.undo_call import UndoCall
 from synapse_git.cli.review.undo_questions import Declined
 from synapse_git.cli.review.undo_report import limited
+from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import turns, versions
 
 _MAX_ADVISED_COMMANDS = 2
@@ -151,12 +152,12 @@ def _leave_deleted_directory(context: Context) -> None:
 
 def _named(context: Context, undos: Sequence[StandingUndo], name: str, typed: CommandLine) -> StandingUndo:
     """The undo with that ID, or the newest one of the turn with that number. Raises: Declined."""
-    actor = work_access.acting_agent(context)
+    session = work_access.meant_session(context)
     by_writer: dict[str, StandingUndo] = {}
     for undo in undos:
         if undo.id == name:
             return undo
-        if name in map(str, undo.touched_turns) and actor in ("", undo.writer):
+        if name in map(str, undo.touched_turns) and session in ("", undo.writer):
             by_writer.setdefault(undo.writer, undo)
     if not by_writer:
         raise Declined(f"Nothing to redo: {texts.said(name)} names no undo that stands in this repository.")
@@ -168,9 +169,11 @@ def _named(context: Context, undos: Sequence[StandingUndo], name: str, typed: Co
 
 def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: CommandLine) -> StandingUndo:
     """Raises: Declined."""
+    actor, session = work_access.acting_agent(context), work_access.meant_session(context)
+    if session and not actor:
+        undos = [undo for undo in undos if _is_meant_in(context, session, undo)]
     if not undos:
         raise Declined("Nothing to redo.")
-    actor = work_access.acting_agent(context)
     own = _of_session(context, work, undos, actor) if actor else undos
     if not own:
         message = "Nothing to redo: no undo of yours stands."
@@ -185,6 +188,13 @@ def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: 
             f"To bring it back anyway: {typed.adding(undo.id)}"
         )
     return undo
+
+
+def _is_meant_in(context: Context, session: str, undo: StandingUndo) -> bool:
+    """In an agent's terminal, the person means that session's turns. The full command also reverses `undo you`."""
+    if undo.writer == YOU:
+        return not context.prompted_in
+    return agent_names.related(session, undo.writer)
 
 
 def _of_session(context: Context, work: Work, undos: Sequence[StandingUndo], actor: str) -> list[StandingUndo]:

@@ -21,7 +21,7 @@ from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import YOU
-from synapse_git.history.storage import activity, makers
+from synapse_git.history.storage import activity, makers, unrecorded_calls
 from synapse_git.history.storage import turns as records
 from synapse_git.history.storage.activity import Activity
 from synapse_git.history.storage.store import Store
@@ -43,6 +43,7 @@ class _TurnRow(NamedTuple):
     is_new_session: bool
     commits: Sequence[str]
     actions: Sequence[Activity]
+    is_unrecorded: bool
 
     def document(self, *, show_prompt: bool) -> dict[str, Any]:
         actions = []
@@ -82,6 +83,10 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
     show_prompts = guard_settings.read(context.checkout).policy.show_task
     with work_access.open_work(context, up_to_date=False) as work, closing(TurnReview(work.store, work.tree)) as review:
         agent, paths = _operands(context, work, agent, paths)
+        if not (agent or paths or everything or work_access.acting_agent(context)):
+            session = work_access.meant_session(context)
+            if session and records.newest(work.store, session):
+                agent = session
         if agent or paths:
             recorded = records.of(work.store, agent) if agent else records.latest(work.store)[0]
             if paths:
@@ -174,7 +179,8 @@ def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> li
             if turn.start <= event.at < turn.end and is_called(event.actor, name):
                 actions.append(event)
         is_new_session = (turn.agent, turn.number) in restarts
-        rows.append(_TurnRow(summary, undone.extent(summary), is_new_session, commits, actions))
+        is_unrecorded = unrecorded_calls.has_failed(work.store, turn)
+        rows.append(_TurnRow(summary, undone.extent(summary), is_new_session, commits, actions, is_unrecorded))
     return rows
 
 
@@ -218,6 +224,8 @@ def _what_it_did(row: _TurnRow, reader: Reader) -> str:
     parts = []
     if files := _files(row.summary, reader):
         parts.append(f"({row.undone}) {files}" if row.undone else files)
+    if row.is_unrecorded:
+        parts.append("some changes could not be recorded")
     if row.actions:
         parts.append(texts.few([happenings.describe(action, reader) for action in row.actions]))
     if row.commits:

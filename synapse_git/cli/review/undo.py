@@ -21,7 +21,7 @@ from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.review import undo_patch, undo_questions, undo_ranges, undo_step
+from synapse_git.cli.review import prompted_undo, undo_patch, undo_questions, undo_ranges, undo_step
 from synapse_git.cli.review.other_repositories import OtherRepositories
 from synapse_git.cli.review.undo_advice import UndoAdvice, manner_of, words_of
 from synapse_git.cli.review.undo_call import UndoAnswer, UndoCall
@@ -155,12 +155,16 @@ def _carry_out(context: Context, work: Work, wish: _Wish) -> int:
     may_ask = undo_questions.may_ask(context, request)
     if request.lists_changes:
         request = _with_chosen_changes(call, request, with_commits=may_ask and wish.asks)
+    elif context.prompted_in:
+        prompted_undo.require_no_question(call, request)
     elif may_ask and wish.asks:
         request = undo_questions.about_obstacles(call, request, passes_an_answer=passes_an_answer)
     elif may_ask and not request.force:
         request = undo_questions.about_your_saves(call, request)
     answer = call.run(request)
     _print(context, target._replace(request=request), answer)
+    if context.prompted_in:
+        prompted_undo.mention_commands(call, request, answer.outcome)
     _mention_the_rest(context, target, typed)
     return _exit_status(answer.outcome, wish)
 

@@ -14,7 +14,7 @@ from synapse_git.changes.undo_key import absence, next_turn, place_turns, reason
 from synapse_git.changes.undo_key.next_turn import Halt, NextTurn
 from synapse_git.changes.undo_key.turn_states import TurnStates
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.cli.common import output
+from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import undo_ranges
 from synapse_git.cli.review.undo_advice import UndoAdvice
@@ -27,10 +27,12 @@ from synapse_git.history.storage.turns import Turn
 
 def choose(context: Context, work: Work, request: Request, paths: Sequence[str]) -> NextTurn:
     """``request``: has the caller's options, and a writer if one was named. Raises: Declined, UsageError."""
-    agent = request.writer or request.actor
+    agent = request.writer or work_access.meant_session(context)
     recorded = turns.of(work.store, agent) if agent else turns.latest(work.store)[0]
     if request.writer and not recorded:
         raise turn_review.no_turns(agent)
+    if agent and not request.actor and not recorded:
+        raise Declined(f"Nothing to undo: {texts.said(agent)} has no turn here. To see others: synapse-git turns")
     if not recorded:
         raise Declined("Nothing to undo: no turn is on record here. To see who has changes: synapse-git diff --stat")
     names: list[str] = []
@@ -45,7 +47,7 @@ def choose(context: Context, work: Work, request: Request, paths: Sequence[str])
         else:
             steps = next_turn.for_person(work.store, states, context.hub)
     if not steps:
-        raise Declined(_why_none(request, paths, recorded))
+        raise Declined(_why_none(request, agent, paths, recorded))
     advice = UndoAdvice(context, work, request)
     if len(steps) > 1:
         raise UsageError(_list_agents(advice, steps))
@@ -77,8 +79,10 @@ def _preferring_here(work: Work, found: Sequence[Turn]) -> list[Turn]:
     return here or list(found)
 
 
-def _why_none(request: Request, paths: Sequence[str], candidates: Sequence[Turn]) -> str:
-    subject = "turn of yours" if request.actor and not request.writer else "turn"
+def _why_none(request: Request, agent: str, paths: Sequence[str], candidates: Sequence[Turn]) -> str:
+    subject = "turn"
+    if agent and not request.writer:
+        subject = "turn of yours" if request.actor else f"turn of {texts.said(agent)}"
     place = texts.few([*map(texts.said, paths)])
     if not paths:
         return f"Nothing to undo: no {subject} has changes that are not undone."

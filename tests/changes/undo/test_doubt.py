@@ -166,7 +166,7 @@ def test_a_sweep_commits_it_unasked_and_names_it(clone):
     assert "docs/guide.md that may be the user's edits" in clone.agent.run("git commit -qam fix").result.text
 
 
-@pytest.mark.parametrize(("answer", "stays"), [(b"n\n", True), (b"y\n", False)])
+@pytest.mark.parametrize(("answer", "stays"), [(b"k\n", True), (b"y\n", False)])
 def test_a_terminal_is_asked(box, clone, answer, stays):
     play(clone)
     outer, inner = pty.openpty()
@@ -174,7 +174,7 @@ def test_a_terminal_is_asked(box, clone, answer, stays):
     with subprocess.Popen(words, stdin=inner, stdout=inner, stderr=inner, cwd=box.cwd, env=box.env) as undo:
         os.close(inner)
         shown = b""
-        while b"[y/N]" not in shown:
+        while b"/N]" not in shown:
             shown += os.read(outer, 1000)
         os.write(outer, answer)
     os.close(outer)

@@ -48,7 +48,7 @@ def test_the_rest_in_another_checkout_stops_it_until_that_is_undone(talk, other,
     assert "(partly undone)" in talk.press("turns")
     said = talk.press("undo", code=1)
     assert talk.changed() == ["OLD"] and "another checkout" in said
-    talk.follow(said)
+    talk.follow(said.partition("To undo turn 1")[0])
     assert talk.changed(f"{other}/a") == []
     talk.press("undo")
     assert talk.changed() == []
@@ -73,7 +73,7 @@ def test_it_passes_a_stop_once_an_older_turn_was_undone_by_number(talk, step):
 
 
 def test_enter_changes_nothing_and_k_keeps_what_may_be_your_save(box, talk):
-    box.write("generate.py", "open('made', 'w').write('MADE')\n")
+    box.write("generate.py", "open('edam'[::-1], 'w').write('edam'[::-1].upper())\n")  # it names no file
     talk.by_hand("git add . && git commit -qm generator")
     talk.turn("old", OLD)
     talk.turn("new", ("a", "line 9", "NEW"), "python3 generate.py")
