@@ -92,7 +92,7 @@ class Program(click.Group):
 @click.version_option(__version__, message="synapse-git %(version)s")
 @click.pass_context
 def program(ctx: click.Context) -> int:
-    """A safety net for coding agents in a Git repository.
+    """A guard for Git repositories that coding agents work in.
 
     \b
       synapse-git setup  # once, for all your repositories and coding agents

@@ -40,6 +40,9 @@ SECTIONS = {
     "Claim and share": {
         "claim": Listing("claims.take", "Claim files or directories before you edit them."),
         "release": Listing("claims.release", "Release your claims."),
+        "handoff": Listing("claims.manage", "Give a claim to another agent."),
+        "checkpoint": Listing("claims.manage", "Save a note for whoever takes this over."),
+        "with": Listing("claims.take", "Run a command while holding the lock NAME."),
         "team": Listing("admin.team", "Hear of conflicts with your colleagues' work, and share claims."),
     },
     "Test and branch": {
@@ -55,11 +58,8 @@ SECTIONS = {
     "Manage claims": {
         "check": Listing("claims.take", "Check whether you may edit these paths."),
         "renew": Listing("claims.manage", "Extend a claim."),
-        "handoff": Listing("claims.manage", "Give a claim to another agent."),
         "update": Listing("claims.manage", "Set a task's status or note."),
-        "checkpoint": Listing("claims.manage", "Save a note for whoever takes this over."),
         "heartbeat": Listing("claims.manage", "Extend all your claims."),
-        "with": Listing("claims.take", "Run a command while holding the lock NAME."),
     },
     "Messages": {
         "send": Listing("claims.messages", "Send a message to another agent, or to everyone."),
