@@ -10,7 +10,7 @@ import secrets
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from synapse_git.agents import pending_calls
+from synapse_git.agents import agent_names, pending_calls
 from synapse_git.base import digests, hub_process
 from synapse_git.base.versioned_files import Format, NewerFormat
 
@@ -27,8 +27,9 @@ class Grant(NamedTuple):
 
 
 def give(env: Mapping[str, str], token: str, repository: str) -> str:
-    """Let the link with ``token`` act, and return its secret. Raises: Refused, below a coding agent; OSError."""
-    pending_calls.require_person(env, "let the page act", "synapse-git web")
+    """Let the link with ``token`` act, and return its secret. Raises: Refused, if an agent runs this; OSError."""
+    if agent_names.by_agent(env):  # a command that the person types there with `!` passes, as for `undo`
+        pending_calls.require_person(env, "let the page act", "synapse-git web")
     path = _path(env, token)
     folder = os.path.dirname(path)
     os.makedirs(folder, mode=0o700, exist_ok=True)

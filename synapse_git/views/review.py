@@ -25,6 +25,7 @@ from synapse_git.landing import branch_review
 from synapse_git.merging.conflict import Change
 from synapse_git.repo import checkout, guard_settings
 from synapse_git.views import changed_words, other_sides, unseen_turns
+from synapse_git.views.committed_turns import CommittedTurns
 from synapse_git.views.replies.review import Diff, ListedTurn
 
 UNCOMMITTED = "uncommitted"
@@ -60,6 +61,8 @@ def turns_of(env: Mapping[str, str], root: str, writer: str, limit: int = _LISTE
             summaries = review.summaries(recorded, turn_review.not_hidden(), writer)
             undone = UndoneTurns(work.store, work.tree, recorded[0].start)
             extents = {summary.turn: undone.extent(summary) for summary in summaries}
+            in_head = CommittedTurns(work)
+            committed = {summary.turn for summary in summaries if in_head.has(summary)}
     return [
         ListedTurn(
             number=summary.turn.number,
@@ -71,6 +74,7 @@ def turns_of(env: Mapping[str, str], root: str, writer: str, limit: int = _LISTE
             unseen=summary.turn.number in unseen,
             undone=extents[summary.turn],
             unshown_files=sum(map(_count_unshown, summary.parts)),
+            committed=summary.turn in committed,
         )
         for summary in reversed(summaries)
     ]

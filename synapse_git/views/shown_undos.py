@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import takewhile
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
@@ -26,7 +27,9 @@ def find(work: Work, writer: str, number: int) -> list[ListedUndo]:
         versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
         undos = [undo for undo in undos if _concerns(versions, undo, number, written)]
     else:
-        undos = [undo for undo in undos if undo.root == work.tree.root and not undo.turns]
+        here = [undo for undo in undos if undo.root == work.tree.root]
+        # Once a turn is undone, Redo is taken to mean that. So the earlier undos are offered only beside their turns.
+        undos = list(takewhile(lambda undo: not undo.turns, here))
     return [ListedUndo(undo.id, repo_paths.paths_to_wire(undo.paths)) for undo in undos]
 
 

@@ -22,6 +22,7 @@ class ListedTurn(Struct, frozen=True, kw_only=True):
     unseen: bool
     undone: str = ""
     unshown_files: int = 0
+    committed: bool = False
 
 
 class Turns(Struct, frozen=True):

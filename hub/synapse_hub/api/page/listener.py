@@ -1,4 +1,4 @@
-"""The listener for the page that `synapse-git web` opens. It is there only while somebody looks, and decides who may.
+"""The listener for the page that `synapse-git web` opens. It starts with the first link, and checks each request.
 
 A link opens the page once, and leaves a cookie in the browser. Browsers send cookies to every port of a machine, where
 another user may listen; they send this one only with the link's own path, which nobody else knows.
@@ -31,8 +31,8 @@ from synapse_hub.service.services import Services
 from synapse_hub.service.undoing import Undoing
 
 _COOKIE = "synapse-git"
-# Without a page that is open, the listener stays for a reload, or for another use of the link's browser.
-_UNUSED_S = 300.0
+# How long the listener stays without a connection. A browser suspends hidden tabs, and they must work afterwards.
+_UNUSED_S = 12 * 3600.0
 _HOSTS = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d+)?")
 _PRIVATE = {
     "Cache-Control": "no-store",
@@ -86,7 +86,7 @@ class WebPage:
 
     async def _close_unused(self) -> None:
         while self._open_pages or time.monotonic() < self._used_at + _UNUSED_S:
-            await asyncio.sleep(_UNUSED_S / 10)
+            await asyncio.sleep(_UNUSED_S / 100)
         if self._listener:
             self._listener.close()
             self._server.servers.remove(self._listener)
@@ -157,7 +157,8 @@ def _is_from_page(request: Request) -> bool:
         return False
     if origin is None:
         return request.method == "GET"
-    return origin == f"http://{host}" and request.method in ("GET", "POST")
+    # A cloud workspace forwards the port over TLS.
+    return origin in (f"http://{host}", f"https://{host}") and request.method in ("GET", "POST")
 
 
 def _is_same(given: str, secret: str) -> bool:

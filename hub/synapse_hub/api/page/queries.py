@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
 from starlette.responses import JSONResponse, Response
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import texts
 from synapse_git.base.errors import SynapseError
-from synapse_git.history.storage import turns
-from synapse_git.repo import checkout, refs
-from synapse_git.views import conflict_items, other_sides, review, shown_changes, syntax_colours
+from synapse_git.views import conflict_items, other_sides, recent_sessions, review, shown_changes, syntax_colours
 from synapse_git.views.page_grants import Grant
-from synapse_git.views.replies.overview import Agent, Place
+from synapse_git.views.replies.overview import Place
 from synapse_git.views.replies.review import Diff, Turns
 from synapse_git.views.shown_changes import Shown
 from synapse_hub.api import requests
@@ -27,9 +26,9 @@ NAMES = ("rights", "turns", "diff")
 
 
 async def answer(services: Services, grant: Grant | None, name: str, asked: Mapping[str, str]) -> Response:
-    """``name``: one of `NAMES`."""
+    """Answer a GET of the page. ``name``: one of `NAMES`."""
     if name == "rights":
-        return JSONResponse(msgspec.to_builtins(await _rights(services, grant)))
+        return JSONResponse(msgspec.to_builtins(await _rights(services, grant, asked.get("in", ""))))
     document: Diff | Turns = Diff() if name == "diff" else Turns()
     location, writer = await services.overview.location(asked.get("worktree", "")), asked.get("writer", "")
     try:
@@ -58,30 +57,14 @@ async def _diff(services: Services, shown: Shown) -> Diff:
     return diff
 
 
-async def _rights(services: Services, grant: Grant | None) -> dict[str, object]:
-    if grant is None:
-        return {"repository": "", "latest": None}
-    worktrees = await services.overview.worktrees_of(grant.repository)
-    latest = await in_own_thread(_place_of_latest_turn, grant.repository, worktrees)
-    return {"repository": grant.repository, "latest": latest}
-
-
-def _place_of_latest_turn(repository: str, worktrees: Mapping[str, str]) -> Place | None:
-    """With its agent, which the overview leaves out once it has ended and has no uncommitted work."""
-    try:
-        with review.history_of(os.environ, repository) as store:
-            latest = turns.latest(store, 1)[0] if store else []
-        if not latest or (root := os.fsdecode(latest[0].root)) not in worktrees:
-            return None
-        branch = refs.branch(checkout.at(root))
-    except SynapseError:  # the overview says what is wrong with the history
-        return None
-    return Place(
-        worktree=worktrees[root],
-        root=repo_paths.to_wire(root),
-        name=repo_paths.show(os.path.basename(root)),
-        place=repo_paths.show(root),
-        branch=repo_paths.show(branch) if branch else "",
-        repository=repository,
-        agents=[Agent(name=latest[0].agent)],
-    )
+async def _rights(services: Services, grant: Grant | None, typed_in: str) -> dict[str, object]:
+    """Where the link may act, and the newest sessions there. A read-only link gets those of the root ``typed_in``."""
+    acts_in = grant.repository if grant else ""
+    locations = await services.overview.locations()
+    repositories = {location.root: location.repository for location in locations.values()}
+    recent: list[Place] = []
+    if repository := acts_in or repositories.get(typed_in):
+        worktrees = {location.root: worktree for worktree, location in locations.items()}
+        with suppress(SynapseError):  # the overview says what is wrong with the history
+            recent = await in_own_thread(recent_sessions.find, os.environ, repository, worktrees)
+    return {"repository": acts_in, "latest": next(iter(recent), None), "recent": recent}

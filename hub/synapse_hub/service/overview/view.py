@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from itertools import chain
 
 import msgspec
@@ -180,11 +180,10 @@ class Overview:
             await self.snapshot()
         return self._details.locations.get(worktree)
 
-    async def worktrees_of(self, repository: str) -> dict[str, str]:
-        """The ids of a repository's worktrees, by root. ``repository``: its shared git dir."""
+    async def locations(self) -> Mapping[str, Location]:
+        """Find where all worktrees are now, by id."""
         await self.snapshot()
-        locations = self._details.locations.items()
-        return {location.root: worktree for worktree, location in locations if location.repository == repository}
+        return self._details.locations
 
     async def _read_details(self, *, at_once: bool) -> None:
         """Read in one thread at a time, so that a disk which hangs leaves the details stale and the rest live."""

@@ -4,6 +4,9 @@ import { ask } from "./dialog.js";
 import { button, find, make } from "./dom.js";
 import { loadedDiff, loadedTurns, post } from "./hub.js";
 import { redraw } from "./selection.js";
+import { now } from "./times.js";
+
+let resultAt = 0;
 
 export const undo = (target) => act("undo", target);
 export const redo = (id) => act("redo", { id });
@@ -16,6 +19,11 @@ export function actionButton(label, attributes, action) {
 
 export function closeResult() {
 	find("result").replaceChildren();
+}
+
+/** A new turn outdates the result and its Redo. The page may hear late of a turn that began before it. */
+export function closeResultBefore(turn) {
+	if (turn.at >= Math.floor(resultAt)) closeResult();
 }
 
 /** One action at a time, until its result is on the screen. */
@@ -38,6 +46,7 @@ async function act(action, body) {
 }
 
 function showResult(reply) {
+	resultAt = now();
 	const lines = reply.details.map((detail) => make("p", {}, detail));
 	find("result").replaceChildren(make("div", { class: reply.result },
 		make("div", {}, make("b", {}, reply.text), lines),

@@ -20,7 +20,7 @@ export function commandsFor(place, agent, part, file) {
 	else if (kind) {
 		const turn = `${name} --turn ${part.name}`;
 		commands.push(["Diff", `diff ${turn}`]);
-		if (part.files && !part.undone) commands.push(["Commit", `commit --of ${turn}`]);
+		if (part.files && !part.undone && !part.committed) commands.push(["Commit", `commit --of ${turn}`]);
 		commands.push(["Undo", `undo ${turn}`], ["Undo from here", `undo ${name} --since ${part.name}`]);
 	}
 	return [

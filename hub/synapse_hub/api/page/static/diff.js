@@ -6,12 +6,14 @@ import { badge, button, counts, fill, find, make } from "./dom.js";
 import { chosen, redraw } from "./selection.js";
 
 const MAX_OPEN_LINES = 600;
+const LOCK_FILE = /(\.lock|\.lockfile|[-.]lock\.(json|yaml|hcl)|(^|\/)(go\.sum|npm-shrinkwrap\.json|pylock\.toml|Package\.resolved))$/;
 // The person's own choices, by `foldKey`.
 const folds = new Map();
 let shownFiles = [];
 
 const foldKey = (file) => JSON.stringify([chosen.worktree, chosen.name, chosen.part, file.root, file.name]);
-const isFolded = (file) => folds.get(foldKey(file)) ?? (shownFiles.length > 1 && file.lines.length > MAX_OPEN_LINES);
+const isNoise = (file) => file.lines.length > MAX_OPEN_LINES || LOCK_FILE.test(file.name);
+const isFolded = (file) => folds.get(foldKey(file)) ?? (shownFiles.length > 1 && isNoise(file));
 // A path that is not UTF-8 is an object.
 const hasPath = (file, path) => file.paths.some((own) => (own.b64 ?? own) === (path.b64 ?? path));
 

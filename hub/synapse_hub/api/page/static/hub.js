@@ -3,6 +3,8 @@
 import { secret } from "./link.js";
 import { redraw } from "./selection.js";
 
+const HIDDEN_POLL_MS = 30000;
+
 /** The hub's last answer about the selection. */
 class Resource {
 	#name;
@@ -50,6 +52,31 @@ export const loadedDiff = new Resource("diff");
 
 /** The document at `path`, or null if there is no answer. */
 export const read = (path) => fetch(path).then((response) => response.json()).catch(() => null);
+
+/**
+ * Pass each view of the hub to `onView`. A browser opens six connections to a port, for all of its tabs together.
+ * So only a visible tab keeps one. A hidden tab polls, which keeps the count in its title current.
+ */
+export function follow(onView, onError) {
+	let events = null, poll = 0;
+	function connect() {
+		events?.close();
+		clearTimeout(poll);
+		events = new EventSource("live");
+		events.onerror = onError;
+		events.onmessage = (event) => {
+			if (document.hidden) pause();
+			onView(JSON.parse(event.data));
+		};
+	}
+	function pause() {
+		events.close();
+		clearTimeout(poll);
+		poll = setTimeout(connect, HIDDEN_POLL_MS);
+	}
+	document.addEventListener("visibilitychange", () => document.hidden ? pause() : connect());
+	connect();
+}
 
 /** Have the hub act. Any failure comes back as a refusal. */
 export async function post(action, body) {

@@ -5,6 +5,9 @@ const fragment = new URLSearchParams(location.hash.slice(1));
 /** The checkout in which `web` was typed, if any. A path that is not UTF-8 cannot be matched. */
 export const typedIn = fragment.get("in")?.includes("\ufffd") ? null : fragment.get("in");
 
+/** The agent in whose terminal `web` was typed, if any. */
+export const typedInSession = fragment.get("session");
+
 /** The tab keeps it for a reload. */
 export const secret = fragment.get("secret") || sessionStorage.getItem(location.pathname) || "";
 

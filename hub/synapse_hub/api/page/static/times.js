@@ -8,7 +8,7 @@ export function setClock(hubTime) {
 	ahead = hubTime - Date.now() / 1000;
 }
 
-const now = () => Date.now() / 1000 + ahead;
+export const now = () => Date.now() / 1000 + ahead;
 export const clock = (at) => new Date((at - ahead) * 1000).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hour12: false });
 
 function span(seconds) {

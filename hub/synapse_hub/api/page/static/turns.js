@@ -36,7 +36,7 @@ export function defaultPart(place, parts) {
 function drawState(part) {
 	if (part.undone) return badge(part.undone, part.undone === "undone" ? "" : "mixed");
 	if (part.isRunning) return badge("running", "mixed");
-	return part.unseen && badge("new", "good");
+	return [part.committed && badge("committed"), part.unseen && badge("new", "good")];
 }
 
 /** Its number, size and state. */

@@ -1,0 +1,67 @@
+"""Tell whether a turn is committed. The history does not link your commits to turns, so lines are compared."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns.file_versions import FileVersions, Version
+from synapse_git.changes.turns.review import TurnSummary
+from synapse_git.changes.work.checkout_work import Blob, Work
+from synapse_git.history.lines import line_matching
+from synapse_git.repo import refs
+
+
+class CommittedTurns:
+    """Compares turns with the HEAD of one checkout. This is only for display: no undo depends on it."""
+
+    def __init__(self, work: Work) -> None:
+        self._work = work
+        self._head = refs.head(work.tree.git_dir)
+        self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+
+    def has(self, summary: TurnSummary) -> bool:
+        """Tell whether HEAD has some of the turn, and no more of it is left to commit. Raises: CheckoutError."""
+        changes: list[tuple[str, tuple[Blob, Blob]]] = []
+        for part in summary.parts:
+            if part.root != self._work.tree.root or any(map(self._work.file, part.not_kept)):
+                return False
+            for sides in part.sides:
+                changes += sides.items()
+        if any(self._is_left_to_commit(path, *sides) for path, sides in changes):
+            return False
+        return any(self._is_in_head(path, *sides) for path, sides in changes)
+
+    def _is_left_to_commit(self, path: str, old: Blob, new: Blob) -> bool:
+        state = self._work.store.file(self._work.worktree, path)
+        if state is None:  # the file is as in HEAD
+            return False
+        on_disk = self._versions.load(Version.of_copy(path, state.copy))
+        at_head = self._at_head(path)
+        if on_disk is None or at_head is None or on_disk == new:
+            return True
+        return _lines_in_effect(old, new, on_disk) > _lines_in_effect(old, new, at_head)
+
+    def _is_in_head(self, path: str, old: Blob, new: Blob) -> bool:
+        at_head = self._at_head(path)
+        if at_head is None:
+            return False
+        if added := _lines(new) - _lines(old):
+            return bool(added & (_lines(at_head) - _lines(old)))
+        return at_head == new or _lines_in_effect(old, new, at_head) > 0
+
+    def _at_head(self, path: str) -> Blob | None:
+        return self._versions.load(Version.of_git(path, index.file_at(self._work.tree, self._head, path)))
+
+
+def _lines_in_effect(old: Blob, new: Blob, version: Blob) -> int:
+    """Count the additions and removals from ``old`` to ``new`` that ``version`` has too."""
+    before, after, present = _lines(old), _lines(new), _lines(version)
+    added = (after - before) & (present - before)
+    removed = (before - after) & (before - present)
+    return added.total() + removed.total()
+
+
+def _lines(blob: Blob) -> Counter[bytes]:
+    return Counter(filter(line_matching.is_significant, (blob.content or b"").splitlines()))

@@ -1,0 +1,51 @@
+"""Find a repository's newest sessions for the page, which keeps their turns after they have ended."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+
+from synapse_git.agents import agent_states
+from synapse_git.agents.agent_states import AgentState
+from synapse_git.base import repo_paths
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.turns import Turn
+from synapse_git.repo import checkout, refs
+from synapse_git.views import review
+from synapse_git.views.replies.overview import Agent, Place
+
+_MAX_SESSIONS = 5
+
+
+def find(env: Mapping[str, str], repository: str, worktrees: Mapping[str, str]) -> list[Place]:
+    """Return the worktree of each session's last turn, newest first. That session is its only agent.
+
+    ``worktrees``: the ids of the known worktrees, by root. Raises: SynapseError.
+    """
+    with review.history_of(env, repository) as store:
+        if store is None:
+            return []
+        last_turns = [own[-1] for own in turns.by_agent(store).values() if own]
+    states = agent_states.read(env)
+    places = []
+    for turn in sorted(last_turns, key=lambda turn: turn.start, reverse=True):
+        root = os.fsdecode(turn.root)
+        if root in worktrees and os.path.lexists(f"{root}/.git"):
+            places.append(_place(repository, worktrees[root], turn, states.of(turn.agent)))
+        if len(places) == _MAX_SESSIONS:
+            break
+    return places
+
+
+def _place(repository: str, worktree: str, turn: Turn, state: AgentState) -> Place:
+    root = os.fsdecode(turn.root)
+    branch = refs.branch(checkout.at(root))
+    return Place(
+        worktree=worktree,
+        root=repo_paths.to_wire(root),
+        name=repo_paths.show(os.path.basename(root)),
+        place=repo_paths.show(root),
+        branch=repo_paths.show(branch) if branch else "",
+        repository=repository,
+        agents=[Agent(name=turn.agent, state=state.state or "ended", task=state.task)],
+    )

@@ -1,0 +1,117 @@
+"""Every view shows who waits for whom, and a wait that cannot end by itself needs the person."""
+
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pytest
+
+from tests.cli.status.test_views_of_work import overview, waiting
+from tests.hub.api.page.test_all_day import another_session
+from tests.hub.team.hosts import pair
+from tests.support import shop
+from tests.support.box import PROGRAMS
+from tests.support.live_terminal import live_view
+from tests.support.reviewing import link, start_agent, turn
+from tests.support.waiting import until
+
+
+@pytest.fixture
+def holder(box):
+    """claude-1 works, and holds ``basket``. claude-2 has finished a turn."""
+    shop.create(box)
+    first, second = start_agent(box), another_session(box, "second")
+    first.event("UserPromptSubmit", prompt="Fill the basket")
+    first.run("synapse-git claim basket -t basket")
+    with turn(second, "Write the notes"):
+        second.write("notes.txt")
+    return first
+
+
+def status(box):
+    return box.synapse("status", "--json").json()
+
+
+def waits(box):
+    return {(wait["agent"], wait["for"]) for wait in status(box)["waits"]}
+
+
+def needs(box):
+    return [item["text"] for item in status(box)["needs_you"]]
+
+
+@contextmanager
+def waiter(box, agent, verb, *words):
+    """Run a wait until `status` lists it, and kill it after the block."""
+    command = [PROGRAMS / "synapse-git", verb, "--wait", "5m", "--agent", agent, *words]
+    with subprocess.Popen(command, cwd=box.cwd, env=box.env, stdout=subprocess.DEVNULL) as process:
+        try:
+            until(lambda: agent in dict(waits(box)))
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.mark.parametrize("is_member", [False, True], ids=["alone", "on_member"])
+def test_a_waiter_is_not_finished_and_needs_you_behind_a_holder_that_rests(box, holder):
+    with waiter(box, "claude-2", "claim", "--for-edit", "basket/a.py") as process:
+        text = box.done("synapse-git", "status")
+        assert "claude-2 waits for claude-1: basket/a.py" in text and "blocked" in text and "Needs you" not in text
+        (row,) = (agent for agent in status(box)["agents"] if agent["waits"])
+        assert (row["name"], row["state"]) == ("claude-2", "idle")
+
+        holder.event("Stop")
+        assert needs(box) == ["claude-2 waits for basket/a.py, but claude-1 is idle"]
+        holder.exit()
+        until(lambda: needs(box) == ["claude-2 waits for basket/a.py, but claude-1 has ended"])
+        (item,) = overview(box)["needs_you"]
+        box.done("sh", "-c", item["advice_anywhere"].partition(": ")[2], cwd=box.cwd.parent)
+        assert process.wait(60) == 0
+    assert needs(box) == ["claude-2 finished turn 1 (notes.txt)"]
+
+
+def test_a_holder_that_waits_too_needs_you_only_in_a_cycle(box, holder):
+    holder.event("Stop")
+    box.done("synapse-git", "claim", "prices", agent="ana")
+    box.done("synapse-git", "claim", "menu", agent="claude-2")
+    with waiter(box, "claude-2", "claim", "basket"):
+        with waiter(box, "claude-1", "claim", "prices"):
+            assert needs(box) == []
+        with waiter(box, "claude-1", "check", "menu"):
+            until(lambda: len(needs(box)) == 2)
+    until(lambda: not waits(box) and not waiting(box))
+
+
+def test_the_live_view_and_the_page_show_a_wait(box, holder, chromium):
+    holder.event("Stop")
+    with waiter(box, "claude-2", "check", "basket/a.py"):
+        with live_view(box) as type_until:
+            assert "claude-1 is idle" in type_until("", "claude-2 waits for claude-1: basket/a.py")
+        with chromium.opened(link(box)) as page:
+            page.wait_for("waiting for claude-1: basket/a.py")
+            page.wait_for("but claude-1 is idle")
+            assert "finished" not in page.text()
+
+
+def test_a_wait_for_a_working_agents_lines_ends_with_its_turn(box, holder):
+    holder.write("cart.txt")
+    third = another_session(box, "third")
+    third.event("UserPromptSubmit", prompt="Change the cart")
+    with ThreadPoolExecutor() as pool:
+        pool.submit(third.run, "synapse-git check --wait 50 cart.txt")
+        until(lambda: waits(box) == {("claude-3", "claude-1")})
+        holder.event("Stop")
+        assert "waits" not in " ".join(needs(box))
+    until(lambda: not waits(box))
+
+
+def test_both_machines_show_a_forwarded_wait_and_its_present_holder(box, tmp_path):
+    with pair(box, tmp_path) as (owner, member):
+        owner.done("synapse-git", "claim", "--shared", "src", "-t", "big", agent="ana")
+        with waiter(member, "ben", "claim", "--shared", "src/a.py"):
+            assert waits(member) == {("ben", "ana@a")}
+            until(lambda: waits(owner) == {("ben@b", "ana")})
+            assert owner.synapse("status", "--json", cwd=owner.init("other")).json()["waits"] == []
+            owner.done("synapse-git", "handoff", "-t", "big", "cleo", agent="ana")
+            until(lambda: waits(member) == {("ben", "cleo@a")})
+        until(lambda: not waits(member) and not waits(owner))

@@ -1,0 +1,98 @@
+"""A page stays useful through a day of sessions, commits and further tabs."""
+
+from contextlib import ExitStack
+
+import pytest
+
+from tests.hub.api.page.test_requests import Visit
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.support import shop
+from tests.support.reviewing import link, start_agent, turn
+from tests.support.waiting import until
+
+
+@pytest.fixture
+def agent(box):
+    shop.create(box)
+    box.write("list.txt", "".join(f"item {letter}\n" for letter in "abcdefghijklmnopqrstuvwxyz"))
+    commit_all(box)
+    agent = start_agent(box)
+    with turn(agent, "First wish"):
+        agent.edit("list.txt", "item b", "bread")
+    return agent
+
+
+def commit_all(box):
+    box.done("sh", "-c", "git add . && git commit -qm all")
+
+
+def another_session(box, session):
+    return SimulatedAgent.started(box, box.cwd, session, route=OwnProcess, batches=False)
+
+
+def test_the_page_follows_sessions_and_their_commits(box, agent, chromium):
+    second = another_session(box, "second")
+    with turn(second, "Add a package"):
+        second.write("package.json", '{"name": "shop"}\n')
+        second.write("package-lock.json", '{"lockfileVersion": 3}\n')
+    with chromium.opened(link(box)) as page:
+        page.wait_for('"shop"')
+        assert page.texts("[aria-expanded=false] .name") == ["package-lock.json"]
+        page.click("Undo turn")
+        page.wait_for("Undid turn 1 of claude-2")
+
+        third = another_session(box, "third")
+        with turn(third, "Third wish"):
+            third.edit("list.txt", "item m", "milk")
+        page.wait_until("!window.result.textContent")
+        third.exit()
+        commit_all(box)
+        until(lambda: page.texts(".row.idle .who") == ["claude-3"])
+        page.click("claude-3", "#places")
+        page.wait_for("milk")
+        until(lambda: page.texts("#parts .badge") == ["committed"])
+    with chromium.opened(link(box, "--read-only")) as page:
+        page.wait_for("milk")
+
+
+def test_hidden_tabs_leave_connections_free_and_catch_up(box, agent, chromium):
+    with ExitStack() as stack:
+        tabs = []
+        for _ in range(7):
+            tabs.append(stack.enter_context(chromium.opened(link(box))))
+            tabs[-1].wait_for("bread")
+        with turn(agent, "Second wish"):
+            agent.edit("list.txt", "item m", "milk")
+        tabs[0].ask("Page.bringToFront")
+        tabs[0].wait_for("Second wish")
+
+
+def test_only_a_turn_with_nothing_left_to_commit_is_committed(box, agent):
+    with turn(agent, "Partly committed"):
+        agent.edit("list.txt", "item g", "grapes")
+        agent.write("new.txt", "new\n")
+    with turn(agent, "Only a removal"):
+        agent.edit("list.txt", "item k\n", "")
+    with turn(agent, "Undone"):
+        agent.edit("list.txt", "item p", "pears")
+    box.done("synapse-git", "undo")
+    box.done("git", "commit", "-qam", "list")
+    with turn(agent, "Later, in the same file"):
+        agent.edit("list.txt", "item t", "tea")
+    with turn(agent, "Only an answer"):
+        pass
+    visit = Visit(box, link(box))
+    listed = visit.get("turns", **visit.shown()[0]).json()["turns"]
+    assert [row["prompt"] for row in listed if row["committed"]] == ["Only a removal", "First wish"]
+
+
+def test_the_uncommitted_changes_offer_no_redo_older_than_a_turns(box, agent):
+    visit = Visit(box, link(box))
+    of_hunk = visit.undo(visit.of_file("list.txt", 0, part="uncommitted"))["redo"]
+    assert [undo["id"] for undo in visit.shown("uncommitted")[1]["undos"]] == [of_hunk]
+    with turn(agent, "Second wish"):
+        agent.edit("list.txt", "item m", "milk")
+    box.done("synapse-git", "undo")
+    assert visit.shown("uncommitted")[1]["undos"] == []
+    assert [undo["id"] for undo in visit.shown("1")[1]["undos"]] == [of_hunk]
