@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.changes.turns import review as turn_review
+from synapse_git.changes.turns import undone
 from synapse_git.changes.work.checkout_work import by
-from synapse_git.history.storage import activity, turn_ends, turns
-from synapse_git.history.storage.records import EntryKind
+from synapse_git.history.storage import turn_ends, turns
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turn_ends import TurnEnd
 from synapse_git.history.storage.turns import Turn
@@ -86,7 +86,7 @@ class _Repository:
             return None
         entries = turn_review.entries_of(self._store, end.agent, turn.start, turn.end)
         changes = [stored for stored in entries if not stored.entry.ignored and self._root_of(stored.worktree)]
-        if not changes or changes[-1].entry.at <= seen_at or self._is_undone(turn):
+        if not changes or changes[-1].entry.at <= seen_at or undone.is_surely_undone(self._store, turn):
             return None
         at, root = max(end.at, changes[-1].entry.at), self._root_of(changes[-1].worktree)
         if not self._has_uncommitted(end.agent, changes) and not self._has_open_commits(turn, changes[-1], at):
@@ -122,11 +122,3 @@ class _Repository:
     @cached_property
     def _branches(self) -> Mapping[str, BranchState]:
         return self._read_branches()
-
-    def _is_undone(self, turn: Turn) -> bool:
-        return (turn.agent, turn.number) in activity.undone_turns(self._store, turn.start, self._surely_stands)
-
-    def _surely_stands(self, undo: Stored) -> bool:
-        """The views read no contents, so any later recovery of the file counts as the undo's reversal."""
-        later = self._store.entries_from(undo.worktree, undo.path, undo.id)
-        return all(stored.entry.kind is not EntryKind.RECOVERY for stored in later)

@@ -94,6 +94,8 @@ def test_the_page_shows_tasks_diffs_and_losses_as_text(shop, chromium):
         page.wait_for(f"Repair the login {MARKUP}")
         page.wait_for("claude-1 took away your work in notes.txt")
         page.wait_for(f"synapse-git recover {shop.cwd}/notes.txt")
+        page.wait_for("Changes by claude-2")
+        page.click("claude-1", "#places")
         page.wait_for(f"login = {MARKUP}")
         page.wait_for("Turn 1")
         page.press("ArrowRight")

@@ -109,9 +109,9 @@ def test_both_machines_show_a_forwarded_wait_and_its_present_holder(box, tmp_pat
     with pair(box, tmp_path) as (owner, member):
         owner.done("synapse-git", "claim", "--shared", "src", "-t", "big", agent="ana")
         with waiter(member, "ben", "claim", "--shared", "src/a.py"):
-            assert waits(member) == {("ben", "ana@a")}
-            until(lambda: waits(owner) == {("ben@b", "ana")})
+            assert waits(member) == {("ben", "a/ana")}
+            until(lambda: waits(owner) == {("b/ben", "ana")})
             assert owner.synapse("status", "--json", cwd=owner.init("other")).json()["waits"] == []
             owner.done("synapse-git", "handoff", "-t", "big", "cleo", agent="ana")
-            until(lambda: waits(member) == {("ben", "cleo@a")})
+            until(lambda: waits(member) == {("ben", "a/cleo")})
         until(lambda: not waits(member) and not waits(owner))
