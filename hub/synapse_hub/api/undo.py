@@ -49,6 +49,7 @@ class UndoBody(Body, frozen=True, kw_only=True):
     committed: bool = False
     turns: tuple[int, ...] = ()
     with_corrections: bool = False
+    kept_directories: tuple[WirePath, ...] = ()
 
 
 class RedoBody(Body, frozen=True, kw_only=True):
@@ -59,6 +60,7 @@ class RedoBody(Body, frozen=True, kw_only=True):
     paths: tuple[WirePath, ...] = ()
     agent: str = ""
     dry_run: bool = False
+    kept_directories: tuple[WirePath, ...] = ()
 
 
 async def ask(host: Host, services: Services, request: Request) -> Response:
@@ -69,7 +71,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     body = await requests.read(request, UndoBody)
     root = _root(body.root)
     _check_choice(body)
-    paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
+    paths = _paths(body.paths)
     ranges = []
     for lines in body.lines:
         path = repo_paths.normalise(repo_paths.from_wire(lines.path))
@@ -93,6 +95,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         committed=body.committed,
         turns=sorted(set(body.turns)),
         with_corrections=body.with_corrections,
+        kept_directories=_paths(body.kept_directories),
     )
     try:
         outcome = await in_own_thread(host.undoing.undo, root, asked)
@@ -110,12 +113,11 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     }
     if outcome.changes:
         document["changes"] = [*map(_row, outcome.changes)]
-    if outcome.unchecked:
-        document["unchecked"] = repo_paths.paths_to_wire(outcome.unchecked)
+    for key in ("unchecked", "unparsable", "new_ignored", "uncovered"):
+        if listed := getattr(outcome, key):
+            document[key] = repo_paths.paths_to_wire(listed)
     if outcome.forced:
         document["forced"] = [*map(_row, outcome.forced)]
-    if outcome.unparsable:
-        document["unparsable"] = repo_paths.paths_to_wire(outcome.unparsable)
     if outcome.corrections:
         document["corrections"] = [_with_wire_path(lines._asdict()) for lines in outcome.corrections]
     if outcome.preview:
@@ -126,8 +128,8 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
 async def redo(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/redo``: `{redone, blocked, first}`. A dry run adds `patch`."""
     body = await requests.read(request, RedoBody)
-    paths = [repo_paths.normalise(repo_paths.from_wire(path)) for path in body.paths]
-    root, asked = _root(body.root), RedoRequest(body.id, body.agent, body.dry_run, paths)
+    paths = _paths(body.paths)
+    root, asked = _root(body.root), RedoRequest(body.id, body.agent, body.dry_run, paths, _paths(body.kept_directories))
     try:
         redone = await in_own_thread(host.undoing.redo, root, asked)
     except SynapseError as error:
@@ -137,9 +139,15 @@ async def redo(host: Host, services: Services, request: Request) -> Response:
         "blocked": [_with_wire_path(file._asdict()) for file in redone.blocked],
         "first": redone.first or None,
     }
+    if redone.unstaged:
+        document["unstaged"] = repo_paths.paths_to_wire(redone.unstaged)
     if body.dry_run:
         document["patch"] = repo_paths.to_wire(repo_paths.from_bytes(redone.patch))
     return responses.document(document, services.hub.state.seq, services.hub.now())
+
+
+def _paths(given: tuple[WirePath, ...]) -> list[str]:
+    return [repo_paths.normalise(repo_paths.from_wire(path)) for path in given]
 
 
 def _root(given: WirePath) -> str:

@@ -12,6 +12,8 @@ from synapse_git.changes.work.checkout_work import by, is_called
 from synapse_git.history.lines.writers import PERSON, YOU, Writer
 
 CONTEXT_LINES = 3
+# Said after an undo or redo that broke off. Repeating the bare command might take another turn.
+MAY_HAVE_CHANGED = "Files may have changed. Before you try again, see what is undone: synapse-git turns"
 
 Result = Literal["deleted", "clean", "modified", "restored"]
 Why = Literal[
@@ -104,6 +106,7 @@ class Request(NamedTuple):
     ``lines``: in these files, only the changes there. ``changes``: only the `Offer`s with these ids.
     ``lists_changes``: return the offers, and change nothing. ``committed``: also what the turns have in commits.
     ``turns``: only the changes of these turns. ``with_corrections``: also the person's corrections of their lines.
+    ``kept_directories``: these stay even if the undo empties them, since the caller stands there.
     """
 
     writer: str
@@ -124,6 +127,7 @@ class Request(NamedTuple):
     committed: bool = False
     turns: Sequence[int] = ()
     with_corrections: bool = False
+    kept_directories: Sequence[str] = ()
 
     @property
     def is_of_turns(self) -> bool:
@@ -226,6 +230,8 @@ class Outcome(NamedTuple):
     ``changes``: the listed ones, or the chosen ones if those are only a part.
     ``forced``: the conflicts that a forced undo wrote over. ``unparsable``: the paths whose syntax that broke.
     ``corrections``: the person's lines that go along, as the files had them before the undo.
+    ``new_ignored``: the ignored files that the turns created, which stay.
+    ``uncovered``: the files and directories whose ignore rule the undo has removed. They are the person's now.
     """
 
     done: list[Done]
@@ -242,3 +248,5 @@ class Outcome(NamedTuple):
     forced: Sequence[Left] = ()
     unparsable: Sequence[str] = ()
     corrections: Sequence[LineRange] = ()
+    new_ignored: Sequence[str] = ()
+    uncovered: Sequence[str] = ()

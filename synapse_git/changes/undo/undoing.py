@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.undo import planning
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.check.plans import Plan
+from synapse_git.changes.undo.decide import ignored_files
 from synapse_git.changes.undo.request import (
+    MAY_HAVE_CHANGED,
     Left,
     Outcome,
     Preview,
@@ -59,6 +62,7 @@ def undo(
             forced=plan.forced,
             unparsable=plan.unparsable,
             corrections=plan.corrections,
+            new_ignored=_new_ignored(work, plan),
         )
         if request.dry_run or accepts:
             planned = outcome._replace(preview=results.preview(work, prepared.writes, plan))
@@ -68,9 +72,13 @@ def undo(
             at_stake = others_lines.persons_at_stake(work, request, [write.step for write in prepared.writes])
             if at_stake:
                 require_yes(at_stake)
-        written = writing.carry_out(recorder, work, plan, prepared, cause_of)
+        try:
+            written = writing.carry_out(recorder, work, plan, prepared, cause_of)
+        except (CheckoutError, OSError) as error:
+            raise CheckoutError(f"the undo has failed: {error}. {MAY_HAVE_CHANGED}") from error
     done = results.done(work, [write for write in prepared.writes if write.step.path in written.paths], plan)
     left = _sorted([*outcome.left, *written.failures])
+    outcome = outcome._replace(new_ignored=_new_ignored(work, plan), uncovered=written.uncovered)
     return outcome._replace(done=done, left=left, unstaged=written.unstaged, id=written.id if done else "")
 
 
@@ -79,6 +87,15 @@ def _outcome_so_far(work: Work, request: Request, plan: Plan) -> Outcome:
     if plan.choice.turns and plan.is_empty:
         return outcome._replace(earlier_turn=planning.earlier_turn(work, request, plan.choice.turns))
     return outcome
+
+
+def _new_ignored(work: Work, plan: Plan) -> list[str]:
+    if plan.choice.turns is None or plan.changes:
+        return []
+    paths = ignored_files.created(work, plan.choice.turns, plan.choice.request.pathspecs)
+    paths -= {step.path for step in plan.steps}
+    paths -= {file.path for file in plan.ignored}
+    return sorted(paths)
 
 
 def _sorted(left: Sequence[Left]) -> list[Left]:

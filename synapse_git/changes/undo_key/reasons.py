@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.undo.request import Left
+from synapse_git.changes.undo.request import Left, Outcome
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
 
@@ -66,6 +66,20 @@ def about_guesses(paths: Sequence[str], writer: str) -> str:
         f"{_listed(paths)} changed while a command of {texts.said(writer)} ran. "
         "If you saved there at that moment, some of it may be yours."
     )
+
+
+def about_new_ignored(outcome: Outcome, reader: str = "") -> list[str]:
+    """Name the new ignored files that an undo leaves, and those that Git no longer ignores. ``reader``: as in `why`."""
+    sentences = []
+    if outcome.new_ignored:
+        sentences.append(f"New files that Git ignores stay: {_listed(outcome.new_ignored)}")
+    if outcome.uncovered:
+        owner = "the user's" if reader else "yours"
+        sentences.append(
+            f"Git no longer ignores {_listed(outcome.uncovered)}, since the undo removed the rule. "
+            f"That stays, and counts as {owner}. Check it for secrets before the next commit."
+        )
+    return sentences
 
 
 def _listed(paths: Sequence[str]) -> str:

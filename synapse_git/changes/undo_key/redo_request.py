@@ -13,6 +13,7 @@ class RedoRequest(NamedTuple):
     actor: str = ""
     dry_run: bool = False
     pathspecs: Sequence[str] = ()
+    kept_directories: Sequence[str] = ()
 
 
 class Blocked(NamedTuple):
@@ -24,9 +25,11 @@ class Redone(NamedTuple):
     """``paths``: the files that were written, or would be. If any is ``blocked``, there are none.
 
     ``first``: the id of a later undo of a blocked file, which has to be reversed first. ``patch``: for a dry run.
+    ``unstaged``: those of ``paths`` that the undo took out of the index. A redo stages nothing.
     """
 
     paths: Sequence[str] = ()
     blocked: Sequence[Blocked] = ()
     first: str = ""
     patch: bytes = b""
+    unstaged: Sequence[str] = ()

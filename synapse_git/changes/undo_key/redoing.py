@@ -11,7 +11,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.model.steps import Step
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import MAY_HAVE_CHANGED, Request
 from synapse_git.changes.undo.undoing import RequireYes
 from synapse_git.changes.undo_key import redo_order, redo_owners, redo_renames, standing_undos
 from synapse_git.changes.undo_key.redo_request import Blocked, Redone, RedoRequest
@@ -64,15 +64,31 @@ def redo(
     # Announced first, so that the lines also get their writers back if the hub is killed before it records them.
     pending_recoveries.announce(work.store, [write.version for write in writes])
     try:
-        if failure := _write_all(work, writes):
+        if failure := _write_all(work, writes, request.kept_directories):
             return Redone(blocked=[failure]), []
         changes = _record(recorder, request, paths, cause_of)
+    except (CheckoutError, OSError) as error:
+        raise CheckoutError(f"the redo has failed: {error}. {MAY_HAVE_CHANGED}") from error
     finally:
         pending_recoveries.withdraw(work.store)
     for write in writes if undo.writer != YOU else ():
         redo_owners.give_back(work, write.version.steps[0], undo.writer, _content(work, write.standing))
     work.store.set_status([stored.id for stored in undo.entries], Status.CLOSED)
-    return Redone(paths), changes
+    return Redone(paths, unstaged=_unstaged(work, undo, writes)), changes
+
+
+def _unstaged(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
+    """The files to stage again. `git add` fails for one that neither exists nor is in the index."""
+    marked = {stored.path for stored in undo.entries if stored.entry.unstaged}
+    if not marked:
+        return []
+    with index.private_copy(work.tree) as private:
+        staged = private.entries(sorted(marked))
+    paths = []
+    for version, _, target in writes:
+        if version.path in marked and (target.mode or version.path in staged):
+            paths.append(version.path)
+    return sorted(paths)
 
 
 def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) -> list[Stored]:
@@ -176,21 +192,29 @@ def _patch(work: Work, writes: Sequence[_Write]) -> bytes:
     return patches.between(work.tree, sides, patches.TO_READ)
 
 
-def _write_all(work: Work, writes: Sequence[_Write]) -> Blocked | None:
+def _write_all(work: Work, writes: Sequence[_Write], kept_directories: Sequence[str]) -> Blocked | None:
     """If one file fails, the others are put back. Deletions come first, since a directory may replace a file."""
     written: list[_Write] = []
     with Replacer(work.store.folder) as replacer:
         for write in sorted(writes, key=lambda write: bool(write.target.mode)):
             try:
-                _replace(work, replacer, write.version.path, write.standing, write.target, write.version.copy)
+                _replace(
+                    work,
+                    replacer,
+                    write.version.path,
+                    write.standing,
+                    write.target,
+                    write.version.copy,
+                    kept_directories,
+                )
             except OSError as error:
-                _put_back(work, replacer, written)
+                _put_back(work, replacer, written, kept_directories)
                 return Blocked(write.version.path, error.strerror or str(error))
             written.append(write)
     return None
 
 
-def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write]) -> None:
+def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write], kept_directories: Sequence[str]) -> None:
     """Raises: CheckoutError, which names the files that stay redone."""
     staying = []
     for version, earlier, _ in reversed(written):
@@ -198,18 +222,22 @@ def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write]) -> None
             standing = replacing.snapshot(version.full)
             if standing.blob != version.copy.blob:
                 raise Changed
-            _replace(work, replacer, version.path, standing, _content(work, earlier), Copy(earlier.mode))
+            _replace(
+                work, replacer, version.path, standing, _content(work, earlier), Copy(earlier.mode), kept_directories
+            )
         except OSError:
             staying.append(repo_paths.show(version.path))
     if staying:
-        raise CheckoutError(f"the redo has failed halfway, after it wrote {texts.few(staying)}. Run it again")
+        raise CheckoutError(f"it stopped halfway, after it wrote {texts.few(staying)}")
 
 
-def _replace(work: Work, replacer: Replacer, path: str, standing: Snapshot, target: Blob, model: Copy) -> None:
+def _replace(
+    work: Work, replacer: Replacer, path: str, standing: Snapshot, target: Blob, model: Copy, kept: Sequence[str]
+) -> None:
     if target.mode:
         worktree_files.write(replacer, work.tree, path, standing, target, model)
     else:
-        worktree_files.delete(replacer, work.tree, path, standing)
+        worktree_files.delete(replacer, work.tree, path, standing, kept)
 
 
 def _content(work: Work, kept: Snapshot) -> Blob:

@@ -79,11 +79,13 @@ def _read(full: str) -> Blob:
         return Blob(mode, file.read())
 
 
-def delete(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot) -> None:
-    """Like Git, it also removes the directories that this leaves empty. Raises: OSError."""
+def delete(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot, kept: Collection[str] = ()) -> None:
+    """Delete a file and, like Git, the directories that this leaves empty, except ``kept``. Raises: OSError."""
     replacer.replace(tree.full(path), standing, None)
     with suppress(OSError):
         for above in filter(None, repo_paths.upwards(path.rpartition("/")[0])):
+            if above in kept:
+                break
             os.rmdir(tree.full(above))
 
 

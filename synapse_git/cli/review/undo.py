@@ -24,7 +24,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import prompted_undo, undo_patch, undo_questions, undo_ranges, undo_step
 from synapse_git.cli.review.other_repositories import OtherRepositories
 from synapse_git.cli.review.undo_advice import UndoAdvice, manner_of, words_of
-from synapse_git.cli.review.undo_call import UndoAnswer, UndoCall
+from synapse_git.cli.review.undo_call import UndoAnswer, UndoCall, warning_if_broken_off
 from synapse_git.cli.review.undo_questions import Declined
 from synapse_git.cli.review.undo_report import UndoReport
 from synapse_git.history.storage import turns
@@ -161,8 +161,9 @@ def _carry_out(context: Context, work: Work, wish: _Wish) -> int:
         request = undo_questions.about_obstacles(call, request, passes_an_answer=passes_an_answer)
     elif may_ask and not request.force:
         request = undo_questions.about_your_saves(call, request)
-    answer = call.run(request)
-    _print(context, target._replace(request=request), answer)
+    with warning_if_broken_off("undo", dry_run=request.dry_run):
+        answer = call.run(request)
+        _print(context, target._replace(request=request), answer)
     if context.prompted_in:
         prompted_undo.mention_commands(call, request, answer.outcome)
     _mention_the_rest(context, target, typed)

@@ -3,17 +3,29 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
 from synapse_git.base import repo_paths
-from synapse_git.base.errors import CheckoutError, HubUnreachable
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.undo.request import Done, Left, LineRange, Offer, Outcome, Preview, Request, Unstaged, Updated
+from synapse_git.changes.undo.request import (
+    MAY_HAVE_CHANGED,
+    Done,
+    Left,
+    LineRange,
+    Offer,
+    Outcome,
+    Preview,
+    Request,
+    Unstaged,
+    Updated,
+)
 from synapse_git.changes.work.checkout_work import Work
+from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import replacing
 
@@ -27,7 +39,7 @@ _OPTIONS = (
 # `--json` leaves these keys of the answer out if they are empty.
 _OPTIONAL_KEYS = (
     *("id", "turns", "earlier_turn", "refused", "changes"),
-    *("ignored", "unstaged", "unchecked", "forced", "unparsable", "corrections"),
+    *("ignored", "unstaged", "unchecked", "forced", "unparsable", "corrections", "new_ignored", "uncovered"),
 )
 
 Row = TypeVar("Row")
@@ -62,13 +74,44 @@ class UndoCall(NamedTuple):
         """Call a route that writes files in the checkout."""
         root = repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(self.work.tree.root)))
         try:
-            return self.context.command(route, {"root": root, **body}, patience_s=_PATIENCE_S).document
+            return self._send(route, {"root": root, **body})
         except HubUnreachable:
             # If the hub was killed, its watchdog cleans up too. But the user's next command must not wait for that.
             with suppress(CheckoutError, OSError):
                 replacing.clean_up(self.work.store.folder, _CLEAN_UP_PATIENCE_S)
                 index.repair(self.work.tree, _CLEAN_UP_PATIENCE_S)
             raise
+
+    def _send(self, route: str, body: dict[str, object]) -> dict[str, Any]:
+        if directories := self._current_directories():
+            try:
+                keeping = body | {"kept_directories": repo_paths.paths_to_wire(directories)}
+                return self.context.command(route, keeping, patience_s=_PATIENCE_S).document
+            except Refused as refusal:
+                if "kept_directories" not in str(refusal):  # a hub of an earlier release refuses the key
+                    raise
+        return self.context.command(route, body, patience_s=_PATIENCE_S).document
+
+    def _current_directories(self) -> list[str]:
+        """Where the shell stands and where ``-C`` points, if that is below the root."""
+        prefix, found = f"{self.work.tree.root}/", set()
+        for directory in (os.curdir, self.context.directory):
+            with suppress(FileNotFoundError):
+                full = os.path.realpath(directory)
+                if full.startswith(prefix):
+                    found.add(repo_paths.from_bytes(os.fsencode(full.removeprefix(prefix))))
+        return sorted(found)
+
+
+@contextmanager
+def warning_if_broken_off(action: str, *, dry_run: bool) -> Iterator[None]:
+    """Say that files may have changed if the command ends before its report. The hub goes on without the command."""
+    try:
+        yield
+    except (KeyboardInterrupt, HubUnreachable):
+        if not dry_run:
+            output.message(f"The {action} was interrupted, but the hub may still finish it. {MAY_HAVE_CHANGED}")
+        raise
 
 
 def _body(request: Request) -> dict[str, object]:
@@ -111,6 +154,8 @@ def _outcome(answer: Mapping[str, Any]) -> Outcome:
         forced=_rows(answer, "forced", Left),
         unparsable=[*map(repo_paths.from_wire, answer.get("unparsable", ()))],
         corrections=corrections,
+        new_ignored=[*map(repo_paths.from_wire, answer.get("new_ignored", ()))],
+        uncovered=[*map(repo_paths.from_wire, answer.get("uncovered", ()))],
     )
 
 

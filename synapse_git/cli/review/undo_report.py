@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -86,7 +85,7 @@ class UndoReport(NamedTuple):
         if self.outcome.unstaged:
             report.append("The index had lines that were not in the file. Its version is kept:")
             report += limited([*map(self._way_back, self.outcome.unstaged)])
-        return report
+        return [*report, *reasons.about_new_ignored(self.outcome, self.request.actor)]
 
     @property
     def _done(self) -> list[Done]:
@@ -180,10 +179,7 @@ class UndoReport(NamedTuple):
     def _reversal(self) -> str:
         if not self.outcome.id:  # a hub of an earlier release sends none
             return self._recover([file.path for file in self.outcome.done if file.kept])
-        directory = self.context.directory_option
-        if directory and not os.path.isdir(directory):  # the undo has removed it
-            directory = self.work.tree.root
-        return str(CommandLine(["redo", self.outcome.id], directory=directory))
+        return str(CommandLine(["redo", self.outcome.id], directory=self.context.directory_option))
 
     def _recover(self, paths: Sequence[str]) -> str:
         tree = self.work.tree

@@ -126,6 +126,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     ``unnamed``: work was lost when an agent's command reset or deleted the file without naming it.
     ``correction``: the person has edited an agent's lines away on purpose. Only `recover` of that file finds them.
     ``by_hooks``: only a commit ran in the agent's call, so its hooks have made the change.
+    ``unstaged``: an undo has also taken the change out of the index.
     """
 
     at: float
@@ -159,6 +160,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     correction: bool = False
     by_hooks: bool = False
     partly_undone_turns: tuple[int, ...] = ()
+    unstaged: bool = False
 
     @property
     def kind(self) -> EntryKind:

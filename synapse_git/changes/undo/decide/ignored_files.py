@@ -1,4 +1,4 @@
-"""The ignored files that an agent's turns destroyed or overwrote. Their undo restores them, or names them."""
+"""The ignored files that an agent's turns created, destroyed or overwrote. Their undo restores them, or names them."""
 
 from __future__ import annotations
 
@@ -33,6 +33,22 @@ def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) ->
         elif not entry.is_disposable:
             firsts.setdefault(path, stored.id)
     return {path: work.store.entries_from(work.worktree, path, firsts[path]) for path in sorted(firsts)}
+
+
+def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[str]:
+    """List the ignored files that the turns created and that still exist, without caches and build output."""
+    first_entries: dict[str, Entry] = {}
+    for stored in chosen.entries:
+        if stored.worktree == work.worktree and matches(stored.path, pathspecs):
+            first_entries.setdefault(stored.path, stored.entry)
+    paths = set()
+    for path, entry in first_entries.items():
+        is_new = not (entry.late or entry.base or (entry.before and entry.before.mode))
+        if is_new and entry.writer.may_be(chosen.agent) and not entry.is_disposable:
+            state = work.store.file(work.worktree, path)
+            if state and state.ignored and state.copy.mode:
+                paths.add(path)
+    return paths
 
 
 def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft: Draft) -> Draft:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import stat
 from collections.abc import Collection, Mapping, Sequence
 
+from msgspec.structs import replace
+
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
@@ -96,6 +98,14 @@ class Unstaging:
             real.add(path for path, file in changed.items() if file.mode)
             real.refresh()
             real.install()
+
+    def mark_entries(self, written: Collection[str]) -> None:
+        """Note in the undo's entries which files it has unstaged, so that `redo` can say so."""
+        store, worktree = self._work.store, self._work.worktree
+        with store.transaction():
+            for path in self._unstaged.intersection(written):
+                for stored in store.latest_entries_of(worktree, path, limit=1):
+                    store.put_entry(worktree, path, replace(stored.entry, unstaged=True), replaces=stored.id)
 
     def _is_undone(self, owners: Writers) -> bool:
         return bool(owners) and not self._strip(owners)

@@ -14,7 +14,7 @@ from synapse_git.changes.undo.request import (
     Left,
     Unstaged,
 )
-from synapse_git.changes.undo.write import recording
+from synapse_git.changes.undo.write import recording, uncovering
 from synapse_git.changes.undo.write.preparing import FileWrite, Prepared, failed
 from synapse_git.changes.undo.write.unstaging import Unstaging
 from synapse_git.changes.work import worktree_files
@@ -30,6 +30,7 @@ class Written(NamedTuple):
     paths: set[str]
     failures: Sequence[Left]
     unstaged: Sequence[Unstaged]
+    uncovered: Sequence[str]
 
 
 def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, cause_of: CauseOf) -> Written:
@@ -42,12 +43,13 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
         copies[path], targets[path] = write.copy, write.target
         causes[path] = recording.cause_for(step, request, undo_id, choice.since)
         exact[path] = recording.with_exact_owners(work, step, prepared.files.get(path), request, causes[path])
+    were_ignored = uncovering.at_risk(work, targets)
     unstaging = Unstaging(work, prepared.files, prepared.staged, choice.strip, request)
     # A staged resolution stays. Otherwise the next commit would have the markers, or lack one side of the merge.
     unstaged_steps = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
     unstaging.begin(unstaged_steps, targets, plan.trails)
     failures: list[Left] = []
-    written = _write(work, prepared.writes, failures)
+    written = _write(work, prepared.writes, request.kept_directories, failures)
     recording.record(recorder, request, written, copies, causes, cause_of, choice.turn_numbers)
     carried = {step.moves_to for step in written if step.state}
     for step in (*written, *prepared.relabels):
@@ -55,11 +57,13 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
         recording.set_owners(work, exact.get(step.path, step), request.acting, was_clean=was_clean)
     paths = {step.path for step in written}
     unstaging.end(paths)
+    unstaging.mark_entries(paths)
+    uncovered = uncovering.give_to_person(recorder, work, were_ignored, cause_of)
     unstaged = [Unstaged(path, at) for path, at in sorted(unstaging.kept_at.items()) if path in paths]
-    return Written(undo_id, paths, failures, unstaged)
+    return Written(undo_id, paths, failures, unstaged, uncovered)
 
 
-def _write(work: Work, writes: Sequence[FileWrite], left: list[Left]) -> list[Step]:
+def _write(work: Work, writes: Sequence[FileWrite], kept_directories: Sequence[str], left: list[Left]) -> list[Step]:
     """Returns the steps that were taken. Deletions come first, since a directory may have replaced a file."""
     written = []
     with Replacer(work.store.folder) as replacer:
@@ -68,7 +72,7 @@ def _write(work: Work, writes: Sequence[FileWrite], left: list[Left]) -> list[St
                 if target.mode:
                     worktree_files.write(replacer, work.tree, step.path, standing, target, model)
                 else:
-                    worktree_files.delete(replacer, work.tree, step.path, standing)
+                    worktree_files.delete(replacer, work.tree, step.path, standing, kept_directories)
             except OSError as error:
                 left.append(failed(step, error))
             else:

@@ -1,0 +1,42 @@
+"""Protect the files whose ignore rule an undo removes. They may hold secrets. Functions may raise `CheckoutError`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+
+from synapse_git.base import repo_paths
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.lines.writers import PERSON, Cause
+from synapse_git.history.recording import relabel
+from synapse_git.history.recording.checkout.reading import Reading
+from synapse_git.history.recording.recorder import CauseOf, Recorder
+
+
+def at_risk(work: Work, paths: Collection[str]) -> set[str]:
+    """List the ignored files and directories before ``paths`` are written, if those hold ignore rules."""
+    if not any(os.path.basename(path) == ".gitignore" for path in paths):
+        return set()
+    words = ["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
+    listed = index.run(work.tree.root, words, {}).split(b"\0")[:-1]
+    # Git also lists a directory that merely has nothing but ignored files.
+    return work.tree.ignored([repo_paths.from_bytes(path).rstrip("/") for path in listed])
+
+
+def give_to_person(recorder: Recorder, work: Work, were_ignored: set[str], cause_of: CauseOf) -> list[str]:
+    """Make what is no longer ignored the person's, so that no agent commits it by accident. Returns its paths."""
+    present = {path for path in were_ignored if os.path.lexists(work.tree.full(path))}
+    uncovered = present - work.tree.ignored(present)
+    if not uncovered:
+        return []
+
+    def is_uncovered(path: str) -> bool:
+        return not uncovered.isdisjoint(repo_paths.upwards(path))
+
+    def cause(reading: Reading) -> Cause:
+        return Cause(PERSON) if is_uncovered(reading.path) else cause_of(reading)
+
+    recorder.record(None, cause)  # only a scan notices that a rule has gone
+    relabel.files(work.store, work.worktree, filter(is_uncovered, work.store.paths(work.worktree)), lambda _: PERSON)
+    return sorted(uncovered)

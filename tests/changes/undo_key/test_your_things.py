@@ -1,0 +1,35 @@
+"""What an undo leaves alone: ignored files, and the directory in which the person stands."""
+
+import pytest
+
+
+def test_a_new_ignored_file_is_named(talk):
+    talk.turn("mail", "echo KEY= >.env", ("a", "line 2", "NEW"))
+    assert "Git ignores stay: .env" in talk.press("undo")
+    assert talk.changed(".env") == ["KEY="]
+
+
+@pytest.mark.parametrize(("rule", "is_by_agent"), [("*.ini", False), ("conf/", True)])
+def test_a_file_that_loses_its_ignore_rule_becomes_yours(box, talk, rule, is_by_agent):
+    talk.turn("mail", f"echo '{rule}' >>.gitignore", "mkdir conf; echo KEY=1 >conf/key.ini")
+    said = talk.turn("back", "synapse-git undo").text if is_by_agent else talk.press("undo")
+    assert "no longer ignores conf" in said and "ignores stay" not in said
+    assert "+KEY=1" in talk.press("diff", "you")
+    assert "(undone)" in talk.press("turns")
+    talk.turn("next", ("a", "line 2", "NEW"), "synapse-git commit -m next")
+    assert box.done("git", "status", "--porcelain") == "?? conf/\n"
+
+
+def test_your_key_stays_if_the_file_is_older_than_its_rule(talk):
+    talk.turn("mail", "echo KEY= >key.ini", "echo key.ini >>.gitignore")
+    talk.save("key.ini", "KEY=", "KEY=mine")
+    assert "key.ini" in talk.box.synapse("undo").text
+    assert talk.changed("key.ini") == ["KEY=mine"]
+
+
+def test_the_directory_in_which_you_stand_stays(talk):
+    talk.turn("move", "mkdir -p site/deep; echo x >site/deep/x; rm sub/b")
+    talk.press("undo", cwd=talk.root / "site")
+    assert list((talk.root / "site").iterdir()) == []
+    talk.press("redo", cwd=talk.root / "sub")
+    assert list((talk.root / "sub").iterdir()) == []
