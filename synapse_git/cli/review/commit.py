@@ -23,7 +23,7 @@ from synapse_git.cli.common import output, turn_access, work_access
 from synapse_git.cli.common.command import command, complete_files
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import handed_to_caller, own_writer, take_handed, writers_option
-from synapse_git.cli.review import commit_left_overs, commit_refusal
+from synapse_git.cli.review import commit_left_overs, commit_partners, commit_refusal
 from synapse_git.cli.review.commit_call import CommitCall, message_options
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writers
@@ -81,8 +81,9 @@ def commit(
 
     It runs `git commit`, so hooks, signing and filters work as usual. New files are included, staged or not.
     Others' staged changes stay staged. An agent may commit its own changes, what an ended session has left, and the
-    changes of an idle agent in a file where one of the two has rewritten lines of the other. An agent's commit
-    includes the user's corrections of its lines, unless it adds --no-corrections.
+    changes of an idle agent in a file where one of the two has rewritten lines of the other. To commit other changes
+    of an idle agent with its own, it needs the user's yes. An agent's commit includes the user's corrections of its
+    lines, unless it adds --no-corrections.
 
     \b
       synapse-git commit -m "Add login"                         # your own
@@ -107,9 +108,10 @@ def commit(
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
         pathspecs = work_access.pathspecs(context, work, paths)
+        partners = [] if turns else commit_partners.agreed(context, work, writers, pathspecs)
         for writer in writers:
             is_joined = not turns and _is_joined(context, work, writer, writers, pathspecs)
-            if not is_joined and not _was_handed(context, work, writer, pathspecs):
+            if writer not in partners and not is_joined and not _was_handed(context, work, writer, pathspecs):
                 work_access.check_own(context, work, writer, call.line, call.of([]))
         names = [*writers] or [own_writer(context, work)]
         request = commit_plan.Request(names, pathspecs, force=force, without_corrections=no_corrections)
@@ -119,10 +121,12 @@ def commit(
             work = TurnWork(work, _only_agent(names), turns)
         else:
             take_handed(context, work, names)
+        # A yes to a partner's changes is none to the person's corrections of them.
+        own_names = [name for name in names if name not in partners]
         if not no_corrections:
-            work_access.take_corrections(context, work, names)
+            work_access.take_corrections(context, work, own_names)
         if not turns:
-            work.take_uncertain(names, pathspecs, with_doubtful=not no_corrections)
+            work.take_uncertain(own_names, pathspecs, with_doubtful=not no_corrections)
             commit_left_overs.adopt_needed(context, work, request)
         invocation = Invocation(options, env, edits, context.json)
         plan, outcome = _commit(context, work, request, invocation, call)

@@ -154,6 +154,9 @@ def _for_agent(context: Context, work: Work, request: Request, plan: Plan, call:
         return f"Wait until those are committed, or commit your other files: {_other_files(call)}"
     together = _together(context, work, request, plan, call)
     why = f"{idle[0]} is idle. " if idle else ""
+    partners = {change.writer for change in prerequisites.find(work, request, plan)}.difference(request.writers)
+    if partners and all(states.of(name).state == "idle" for name in partners):
+        return f"{why}Commit your other files: {_other_files(call)}. Or run this, which asks the user, to {together}"
     return f"{why}Commit your other files: {_other_files(call)}. The user can {together}"
 
 

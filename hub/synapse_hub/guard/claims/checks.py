@@ -117,6 +117,11 @@ class ClaimChecks:
         trees = {tree_key("", here.tree()) if here.tree() else ("", ""), tree_key(namespace, "")}
         return any(holder != author.name for tree in trees if any(tree) for holder in state.holders(tree))
 
+    def is_held_only_by_edits(self, agent: str, here: Checkout, path: str) -> bool:
+        """Were all claims of others on this file taken by edits in ``here``? ``path``: as Git calls it."""
+        others = [claim for claim in self.lines.claims_on(here, path) if not agent_names.related(claim.owner, agent)]
+        return all(self.lines.is_by_an_edit_here(claim, here) for claim in others)
+
     def judge_change(self, change: ProposedChange, giving_way: Collection[str] = ()) -> ClaimsVerdict:
         """What stands against a change. A refusal is logged, and the author's own leases are extended.
 

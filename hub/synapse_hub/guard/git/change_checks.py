@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from synapse_git.agents import joint_questions
 from synapse_git.base import processes, repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.repo import git, guard_settings
@@ -28,6 +29,7 @@ from synapse_hub.guard.rules.verdicts import advice, stakes
 from synapse_hub.guard.rules.verdicts.decision import Allow, Ask, Verdict, advises_own_lines, decide, kept_out
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_operation
@@ -95,7 +97,10 @@ class ChangeChecks:
         scene = self._guard.scene(author, here) if self.has_tool_hooks(author) else None
         work = commit_lookups.committed(scene, here, changed.paths, env) if scene else Commit(())
         giving_way = self._giving_way(author.name, here, changed.paths) if scene else ()
-        remarks = self.check(hook, change, approval, Staged(index, root, work, giving_way, options, revert))
+        staged = Staged(index, root, work, giving_way, options, revert)
+        if author.picks_writers:
+            staged = self._without_agreed(author.name, here, staged)
+        remarks = self.check(hook, change, approval, staged)
         if doubtful := [file.path for file in work.files if file.doubtful]:
             remarks.append(f"This commit includes changes in {stakes.paths(doubtful)} that may be the user's edits.")
         if scene:
@@ -186,6 +191,20 @@ class ChangeChecks:
                 approval.ask(question, text)
             else:
                 raise Objection(holders.with_code(text))
+
+    def _without_agreed(self, agent: str, here: Checkout, staged: Staged) -> Staged:
+        """Take out of the way the idle agents whose changes the person has let into this commit."""
+        env, claims = self._guard.sessions.env, self._guard.claims
+        files, giving_way = [], set(staged.giving_way)
+        for file in staged.work.files:
+            agreed = set()
+            for owner in file.owners:
+                if owner.kind == "agent" and joint_questions.agreed_paths(env, agent, top(owner.name), [file.path]):
+                    agreed.add(owner)
+            if agreed and claims.is_held_only_by_edits(agent, here, file.path):
+                giving_way.add(here.spell(file.path))
+            files.append(file._replace(owners=file.owners - agreed))
+        return staged._replace(work=replace(staged.work, files=tuple(files)), giving_way=giving_way)
 
     def _for_agent(self, text: str, change: ProposedChange, problem: Problem, *, takes_others_work: bool) -> str:
         """Add to a refusal whether the holders would answer, and how to wait for them in the background."""

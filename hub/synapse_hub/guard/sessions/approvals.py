@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Protocol
 
-from synapse_git.agents import pending_calls
+from synapse_git.agents import joint_questions, pending_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.versioned_files import NewerFormat
 from synapse_hub.guard.objection import Objection
@@ -38,11 +38,11 @@ class Approval(Protocol):
         """
 
     def require(self, questions: Sequence[str]) -> None:
-        """The call needs a yes to exactly these questions about claims. Call it before `ask`. Raises: as `ask`."""
+        """The call needs a yes to exactly these questions. Call it before `ask`. Raises: as `ask`."""
 
 
 class ApprovalBeforeCall:
-    """For a tool call that has not started. ``env`` leads to the hub's state directory.
+    """The `Approval` for a tool call that has not started. ``env`` leads to the hub's state directory.
 
     ``attended``: a person is known to see the agent's prompts. ``unattended``: it is known that nobody does, so the
     agent reads a prompt as a denial. If neither is known, the prompt has to serve both.
@@ -132,15 +132,15 @@ class ApprovalBeforeCall:
 
 
 class ApprovalWithinCall:
-    """For a Git hook that runs within a call of ``agent``. Nobody can be prompted any more."""
+    """The `Approval` for a Git hook that runs within a call of ``agent``. Nobody can be prompted any more."""
 
     def __init__(self, env: Mapping[str, str], agent: str) -> None:
         self._env = env
         self._agent = agent
 
     def has_yes(self) -> bool:
-        # A yes to working under a claim is none to committing or dropping the person's work.
-        return any(not line.endswith(LASTING_YES) for line in self._approved_lines())
+        """Is there a yes about the person's work? One about a claim or a joint commit does not count."""
+        return any(not line.endswith((LASTING_YES, joint_questions.ENDING)) for line in self._approved_lines())
 
     def require(self, questions: Sequence[str]) -> None:
         if questions and not set(questions).issubset(self._approved_lines()):

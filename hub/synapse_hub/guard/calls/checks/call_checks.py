@@ -11,7 +11,7 @@ from typing import NamedTuple
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.checks import given_answers, whole_writes
+from synapse_hub.guard.calls.checks import given_answers, joint_commits, whole_writes
 from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.checks.given_answers import Edits, GivenAnswers
 from synapse_hub.guard.calls.hook_run import HookRun
@@ -142,7 +142,8 @@ class CallChecks:
             losses = [finding for finding in findings if isinstance(finding.fact, Loss)]
             verdict = Deny(holders.with_code(text) if isinstance(decide(losses), Deny) else text)
         else:
-            if questions := _about_persons_claims(scene, intent):
+            questions = [*_about_persons_claims(scene, intent), *joint_commits.questions(scene, intent.commands)]
+            if questions:
                 approval.require(questions)
                 self.answers.note_question(scene.agent, time.time(), ())
             is_asked = isinstance(verdict, Ask) or bool(questions)

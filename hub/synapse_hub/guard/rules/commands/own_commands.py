@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from synapse_hub.guard.shell.model.command import Word, joined
+from typing import NamedTuple
+
+from synapse_hub.guard.shell.git.git_words import invocation
+from synapse_hub.guard.shell.model.command import Command, Word, joined
 from synapse_hub.guard.shell.model.effects import Administers, Lands, Prepares, Step, Tidies, Unknown
 from synapse_hub.guard.shell.model.options import arguments
 
@@ -10,8 +13,26 @@ ADOPT = "synapse-git adopt"
 COMMIT = "synapse-git commit"
 
 
+class OwnCall(NamedTuple):
+    """A run of synapse-git: the words after the program's name, and the directory in which it starts."""
+
+    words: list[Word]
+    directory: str
+
+
+def own_call(command: Command) -> OwnCall | None:
+    """Recognise a run of synapse-git, by any of its names."""
+    if command.program in ("synapse-git", "git-synapse"):
+        return OwnCall(command.words[1:], command.directory)
+    if command.program.startswith("python") and command.words[1:3] == ["-m", "synapse_git"]:
+        return OwnCall(command.words[3:], command.directory)
+    if command.program == "git" and (called := invocation(command)).verb == "synapse":
+        return OwnCall(called.arguments, called.directory)
+    return None
+
+
 def own_step(words: list[Word], directory: str) -> Step:
-    """``words``: those after the program's name."""
+    """What an `OwnCall` would do."""
     given = arguments(words, "C agent hub into title body-file")
     there = given.values.get("C")
     directory = joined(directory, there) if there and directory else directory

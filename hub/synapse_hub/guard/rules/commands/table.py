@@ -7,11 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import assert_never
 
-from synapse_hub.guard.rules.commands.own_commands import own_step
+from synapse_hub.guard.rules.commands.own_commands import own_call, own_step
 from synapse_hub.guard.shell.files.programs import SIGNALLERS, writes_besides
 from synapse_hub.guard.shell.git.forge_commands import forge_step
 from synapse_hub.guard.shell.git.git_command import git_step
-from synapse_hub.guard.shell.git.git_words import invocation
 from synapse_hub.guard.shell.launchers import new_worktrees
 from synapse_hub.guard.shell.model.command import Command
 from synapse_hub.guard.shell.model.effects import (
@@ -56,13 +55,10 @@ from synapse_hub.guard.shell.model.effects import (
 
 
 def step_of(command: Command) -> Step:
+    """What a command would do, going by its words."""
     files = tuple(_on_files(command))
-    if command.program in ("synapse-git", "git-synapse"):
-        step = own_step(command.words[1:], command.directory)
-    elif command.program.startswith("python") and command.words[1:3] == ["-m", "synapse_git"]:
-        step = own_step(command.words[3:], command.directory)
-    elif command.program == "git" and (called := invocation(command)).verb == "synapse":
-        step = own_step(called.arguments, called.directory)
+    if called := own_call(command):
+        step = own_step(*called)
     elif command.program == "git":
         step = git_step(command)
     elif of_forge := forge_step(command):

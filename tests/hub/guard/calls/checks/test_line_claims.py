@@ -92,7 +92,9 @@ def test_an_agent_is_not_told_to_wait_for_the_commit_of_an_idle_one(box, pair):
     assert "Wait until" in two.run("synapse-git commit -m two", check=False).result.err
     one.event("Stop")
     refusal = two.run("synapse-git commit -m two", check=False).result.err
-    assert "claude-1 is idle" in refusal and "The user can commit all together" in refusal and "Wait" not in refusal
+    assert (
+        "claude-1 is idle" in refusal and "asks the user, to commit all together" in refusal and "Wait" not in refusal
+    )
 
 
 def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair):
