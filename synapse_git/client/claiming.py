@@ -28,8 +28,9 @@ RESERVATION = f"{AUTOMATIC}reserved:"
 HELD_BY_ANOTHER = ("SCOPE_CONFLICT", "LEASE_LIVE")
 """The refusals that end when somebody else is done."""
 
-# What a waiter may be answered while the hub that grants restarts or fails over.
-_OUTAGES = ("OWNER_UNREACHABLE", "JOURNAL_UNAVAILABLE", "EXPIRED")
+OUTAGES = ("OWNER_UNREACHABLE", "JOURNAL_UNAVAILABLE", "EXPIRED")
+"""What a waiter may be answered while the hub that grants restarts or fails over."""
+
 _PAUSE_S = 0.3
 # This machine's hub sees when a command has ended. A team's owner does not, so its lease is short.
 _TTL_S, _TEAM_TTL_S = 7 * 86_400.0, 600.0
@@ -100,7 +101,7 @@ def _ask(caller: Caller, route: str, body: dict[str, object], wait: float, say: 
             if left < _PAUSE_S or failures > 1:
                 raise
         except Refused as refused:
-            if refused.reason not in (*HELD_BY_ANOTHER, *_OUTAGES) or until - time.monotonic() < _PAUSE_S:
+            if refused.reason not in (*HELD_BY_ANOTHER, *OUTAGES) or until - time.monotonic() < _PAUSE_S:
                 raise
         time.sleep(_PAUSE_S)
 

@@ -8,4 +8,10 @@ from tests.support.waiting import until
 
 def until_queued(box):
     """Wait until the hub has a claim in its queue. A command says that it waits before it asks to."""
-    until(lambda: re.search(rb"^\w+_waiting [1-9]", hub_client.query(box.env, "/v2/metrics").body, re.MULTILINE))
+    until(lambda: queued(box))
+
+
+def queued(box):
+    """How many claims are in the hub's queue."""
+    metrics = hub_client.query(box.env, "/v2/metrics").body
+    return int(re.search(rb"^\w+_waiting (\d+)", metrics, re.MULTILINE)[1])

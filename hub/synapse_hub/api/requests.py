@@ -216,13 +216,14 @@ def other_hub(request: Request) -> str:
 
 
 async def while_connected(request: Request, asked: Coroutine[Any, Any, T]) -> T:
-    """The outcome of ``asked``, which is cancelled when the client goes away."""
+    """The outcome of ``asked``, which is cancelled when the client goes away. Raises: ClientDisconnect."""
     gone = asyncio.create_task(disconnected(request))
     task = asyncio.create_task(asked)
     try:
         await asyncio.wait((gone, task), return_when=asyncio.FIRST_COMPLETED)
         if not task.done():
             task.cancel()
+            raise ClientDisconnect
         return await task
     finally:
         gone.cancel()

@@ -104,8 +104,6 @@ class PeerClient:
         wall: Callable[[], float] = time.time,
     ) -> None:
         """Raises: Unreachable, where the peer's certificate is not valid."""
-        import httpx
-
         self.name = name
         self.peer = peer
         self._signer = signer
@@ -114,11 +112,9 @@ class PeerClient:
         # The one that answered last comes first.
         self._urls = deque(peer.urls)
         try:
-            self._transport = transport or httpx.AsyncHTTPTransport(
-                verify=client_context(peer.certificate),
-                limits=httpx.Limits(max_connections=None, keepalive_expiry=OWNER_DEADLINE_SECONDS),
-                socket_options=[_RESET, *_KEEPALIVE],
-            )
+            self._transport = transport or _connection_pool(peer.certificate)
+            # httpx looks at every connection of a pool for each request, so waiting claims would slow the others.
+            self._waiting_transport = transport or _connection_pool(peer.certificate)
         except (ValueError, ssl.SSLError) as error:
             raise Unreachable(f"hub.toml holds no valid address of it: {error}") from error
 
@@ -153,7 +149,7 @@ class PeerClient:
         while True:
             try:
                 async with asyncio.timeout(patience_s):
-                    reply = await self._send(request)
+                    reply = await self._send(request, waits=deadline_s > OWNER_DEADLINE_SECONDS)
                 if reply.reason == "EXPIRED" and not expired:
                     expired = True
                     await asyncio.sleep(_CLOCKS_APART_S)
@@ -170,18 +166,18 @@ class PeerClient:
                 self.look_elsewhere()
                 await asyncio.sleep(_TURN_S)
 
-    async def _send(self, request: SignedRequest) -> Reply:
+    async def _send(self, request: SignedRequest, *, waits: bool) -> Reply:
         with connection_errors(self.url):
-            response = await self.open(request)
+            response = await self.open(request, waits=waits)
             body = await response.aread()
         self._rollback.hear(self.name, response.headers.get(STAMP, ""))
         self._rollback.check(self.name, response.headers.get(HEARD, ""))
         return read_reply(response.status_code, response.headers, body)
 
-    async def open(self, request: SignedRequest, **timeouts: float) -> httpx.Response:
+    async def open(self, request: SignedRequest, *, waits: bool = False, **timeouts: float) -> httpx.Response:
         """Send ``request``, signed each time, since a nonce counts once. The body of the response is yet to be read.
 
-        ``timeouts``: in seconds, as httpx calls them. Raises: httpx.TransportError.
+        ``waits``: the answer may take long. ``timeouts``: in seconds, as httpx calls them. Raises: httpx.TransportError.
         """
         import httpx
 
@@ -190,7 +186,18 @@ class PeerClient:
         self._signer.sign(request, self.name, now=self._wall(), nonce=secrets.token_hex(12))
         url, more = self.url + request.target, {"timeout": timeouts}
         asked = httpx.Request(request.method, url, headers=request.headers, content=request.body, extensions=more)
-        return await self._transport.handle_async_request(asked)
+        transport = self._waiting_transport if waits else self._transport
+        return await transport.handle_async_request(asked)
+
+
+def _connection_pool(certificate: str) -> httpx.AsyncHTTPTransport:
+    import httpx
+
+    return httpx.AsyncHTTPTransport(
+        verify=client_context(certificate),
+        limits=httpx.Limits(max_connections=None, keepalive_expiry=OWNER_DEADLINE_SECONDS),
+        socket_options=[_RESET, *_KEEPALIVE],
+    )
 
 
 def client_context(certificate: str) -> ssl.SSLContext:

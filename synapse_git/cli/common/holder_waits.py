@@ -10,9 +10,10 @@ from typing import Any, NamedTuple
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.base.errors import CheckoutError, HubUnreachable
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.client import claiming
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import names
 from synapse_git.history.sharing import Shared
@@ -67,6 +68,10 @@ def wait(
         except HubUnreachable:
             failures += 1
             if failures >= _MAX_FAILED_POLLS:
+                raise
+            continue
+        except Refused as refused:
+            if refused.reason not in claiming.OUTAGES or time.monotonic() >= until:
                 raise
             continue
         failures = 0
