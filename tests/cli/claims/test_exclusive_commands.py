@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from synapse_git.base import processes
 from tests.cli.waiting_claims import until_queued
 from tests.support.box import PROGRAMS, Box
 from tests.support.waiting import until
@@ -97,6 +98,36 @@ def test_the_name_is_free_after_a_kill(place: Box, running: Running, killed: str
     if killed != "command":
         os.kill(running.process.pid, signal.SIGKILL)
     assert soon_free(place)
+
+
+WORKER = """
+trap 'touch stopping' TERM
+touch started
+for _ in $(seq 600); do [ -e finish ] && exit; sleep 0.1; done
+"""
+
+
+@pytest.mark.parametrize("stop", ["terminate"] + ["kill", "kill the command"] * (sys.platform == "linux"))
+def test_a_stopped_command_keeps_the_name_until_its_worker_has_exited(place: Box, tmp_path: Path, stop: str) -> None:
+    (tmp_path / "worker.sh").write_text(WORKER)
+    running = Running(place, f"sh -c 'cd {tmp_path}; sh worker.sh; echo done'")
+    try:
+        until((tmp_path / "started").exists)
+        pid = running.command if stop == "kill the command" else running.process.pid
+        os.kill(pid, signal.SIGTERM if stop == "terminate" else signal.SIGKILL)
+        until((tmp_path / "stopping").exists)
+        assert place.synapse("with", "tests", "--wait", "2s", "--", "true", agent="ben").code == 1
+    finally:
+        (tmp_path / "finish").touch()
+        running.process.wait(30)
+    assert soon_free(place)
+
+
+def test_a_command_that_ends_by_itself_may_leave_a_server(place: Box) -> None:
+    pid = int(place.done("synapse-git", "with", "tests", "--", "sh", "-c", "sleep 60 >/dev/null 2>&1 & echo $!"))
+    assert soon_free(place)
+    assert processes.is_running(pid, "")
+    os.kill(pid, signal.SIGKILL)
 
 
 def test_the_name_is_kept_when_the_hub_is_killed(box: Box) -> None:

@@ -89,6 +89,9 @@ def test_it_says_where_the_copy_is_not_just_the_writers_work(project):
     notes = "\n".join(project.alone(f"ls {project.root}/src", "--of", "ben")["notes"])
     for expected in ("build on those of ana", "point into the original checkout: back", "names the original checkout"):
         assert expected in notes
+    for command, is_repeated in (("false", True), ("true", False)):
+        last = project.box.synapse("alone", "--of", "ben", "--", command).err.splitlines()[-1]
+        assert ("may have failed" in last and "those of ana" in last) == is_repeated
     assert "runs on HEAD" in project.alone("true")["notes"][0]
     assert "HEAD has moved" in project.box.synapse("alone", "--of", "ana", "git", "commit", "-qam", "x").err
 

@@ -17,6 +17,7 @@ class Wait:
     """The command that a refusal advises, which the agent starts in the background before it ends its turn."""
 
     def __init__(self, agent, refusal):
+        self._agent = agent
         self.command = re.search(r"run_in_background.*:  (.*)", refusal)[1]
         self._log = agent.box.write("wait.log", "", cwd=agent.box.home)
         line = f"{self.command} >{self._log} 2>&1; echo exit $? >>{self._log}"
@@ -25,8 +26,11 @@ class Wait:
         agent.event("Stop")
         until(lambda: agent.box.synapse("status", "--json").json()["waits"])
 
-    def output(self):
+    def output(self, *, wakes=True):
+        """Wait for its end, which wakes the agent without a new turn."""
         until(lambda: "exit " in self._log.read_text())
+        if wakes:
+            self._agent.event("UserPromptSubmit", prompt="<task-notification>completed</task-notification>")
         return self._log.read_text()
 
 
@@ -144,7 +148,7 @@ def test_a_wait_that_outlives_its_session_keeps_nothing(box, agents):
     wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
     waiter.end_session()
     box.done("synapse-git", "release", agent="ana")
-    assert "has ended" in wait.output()
+    assert "has ended" in wait.output(wakes=False)
     box.done("synapse-git", "claim", "src", agent="ben")
 
 
