@@ -177,7 +177,8 @@ class PeerClient:
     async def open(self, request: SignedRequest, *, waits: bool = False, **timeouts: float) -> httpx.Response:
         """Send ``request``, signed each time, since a nonce counts once. The body of the response is yet to be read.
 
-        ``waits``: the answer may take long. ``timeouts``: in seconds, as httpx calls them. Raises: httpx.TransportError.
+        ``waits``: the answer may take long. ``timeouts``: in seconds, as httpx calls them.
+        Raises: httpx.TransportError.
         """
         import httpx
 

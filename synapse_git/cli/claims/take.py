@@ -5,14 +5,16 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 import click
 
-from synapse_git.agents import agent_names, background_waits, ended_holders
+from synapse_git.agents import agent_names, background_waits
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, AUTOMATIC_TTL_SECONDS, COMMAND, MAX_SLOTS, NAMES_TREE
-from synapse_git.base.errors import EXIT_REFUSED, Refused, UsageError
+from synapse_git.base.errors import EXIT_REFUSED, UsageError
+from synapse_git.cli.claims import agent_waits
 from synapse_git.cli.common import output, path_display, patterns, worktree_setup
 from synapse_git.cli.common.command import command, complete_files, duration, path, task_option, text
 from synapse_git.cli.common.context import Context
@@ -92,18 +94,12 @@ def claim(
             "paths": [*map(repo_paths.to_wire, wanted)],
         }
     body |= {name: value for name, value in (("ttl_s", ttl), ("note", note)) if value is not None}
-    reserves_later = for_edit and bool(wait) and not ended_holders.has_ended(context.hub, agent)
-    try:
-        reply = claiming.take(context, body, wait or 0.0, output.message, typed_in=typed_in)
-    except Refused as refused:
-        _advise_waiter(context, refused, was_reserving=reserves_later)
-        raise
-    granted = reply.document
+    take = partial(claiming.take, context, body, wait or 0.0, output.message, typed_in=typed_in)
     if for_edit:
-        context.answer(reply.body, f"reserved {output.paths(granted)} for {granted['owner']} until it is committed")
-        if reserves_later:
-            _after_reservation(context, granted)
+        agent_waits.reserve(context, take, wanted, waits=bool(wait))
         return
+    reply = agent_waits.with_advice(context, take)
+    granted = reply.document
     context.answer(
         reply.body,
         f"{'renewed' if renewed else 'claimed'} {output.paths(granted)} for task {granted['task_id']} "
@@ -116,51 +112,6 @@ def claim(
     if not context.json and not name:
         for remark in (*_consequences(context, granted), *_doubts(context, here, wanted)):
             output.message(f"note: {remark}")
-
-
-def _advise_waiter(context: Context, refused: Refused, *, was_reserving: bool) -> None:
-    """Reword the fix of a refused claim for an agent that has waited in the background, or could."""
-    problem = refused.problem
-    if refused.reason not in claiming.HELD_BY_ANOTHER or ended_holders.advice(context.hub, problem):
-        return
-    if was_reserving:
-        problem["fix"] = "The wait is over, and nothing was reserved. Try your edit again: a refusal says what to do"
-    elif background_waits.is_woken(context.hub, context.agent):
-        command = _repeated_with_wait(context)
-        problem["fix"] = f"Nothing was claimed. {background_waits.advice(command)}"
-
-
-def _repeated_with_wait(context: Context) -> str:
-    """The running `claim` as a command that waits long, from any directory."""
-    given = click.get_current_context().params
-    words = ["--agent", context.agent, "-C", context.directory]
-    for option, value in given.items():
-        if option in ("paths", "wait") or not value:
-            continue
-        words.append("--" + option.replace("_", "-"))
-        if value is not True:
-            words.append(str(value))
-    typed = [*map(texts.shell, words), *map(texts.shell_path, given["paths"])]
-    return f"synapse-git claim {background_waits.WAIT} {' '.join(typed)}"
-
-
-def _after_reservation(context: Context, granted: Claim) -> None:
-    """Send the agent back to its work. If its session has ended during the wait, give the files back."""
-    if not ended_holders.has_ended(context.hub, context.agent):
-        _remind(context, output.paths(granted))
-        return
-    task = {"agent": context.agent, "namespace": granted["namespace"], "task_id": granted["task_id"]}
-    context.command("/v2/release", task)
-    output.message(f"released again, since the session {texts.said(context.agent)} has ended")
-
-
-def _remind(context: Context, files: str) -> None:
-    """The last line of a wait. Its reader may have lost the refusal from its context."""
-    if not context.json:
-        output.message(
-            f"Your wait for {files} is over. You waited because somebody else's work there blocked your edit or "
-            "commit. Read it again, since it may have changed. Then retry what was refused, and finish your task."
-        )
 
 
 def _located(context: Context, verb: str, paths: Sequence[str]) -> list[str]:
@@ -262,7 +213,7 @@ def check(context: Context, paths: tuple[str, ...], wait: float | None) -> int:
     else:
         context.answer(verdict, "\n".join(texts.refusal(path_display.for_reader(context, verdict))))
     if is_reminded:
-        _remind(context, files)
+        agent_waits.remind(context, files)
     return EXIT_REFUSED if verdict["verdict"] == "refuse" else 0
 
 

@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
-from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
-from synapse_git.client import claiming
+from synapse_git.client import claiming, hub_client
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import names
 from synapse_git.history.sharing import Shared
@@ -82,6 +82,22 @@ def wait(
         verdict = latest
         holders = _holders(context, agent, paths, verdict["conflicts"])
     return verdict, holders.remark()
+
+
+def refusal_by_idle_lines(context: Context, paths: Sequence[str]) -> Refused | None:
+    """The refusal of a claim, if all that holds ``paths`` is idle agents' lines, beside which the caller may edit."""
+    here = context.checkout
+    with suppress(SynapseError):  # the claim's own request reports a hub that is gone
+        verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), paths).document
+        conflicts = verdict["conflicts"]
+        if not conflicts or not all(conflict["task_id"].startswith(AUTOMATIC) for conflict in conflicts):
+            return None
+        # Found by their lines alone: a waiter that has just got the file is idle too, but is about to wake.
+        writers = _holders(context, context.agent, paths, ())
+        if writers.by_lines and all(conflict["owner"] in writers.idle for conflict in conflicts):
+            detail = f"{_listed(writers.idle)} idle, and you may now edit beside the uncommitted lines"
+            return Refused(verdict | {"detail": detail})
+    return None
 
 
 def _holders(context: Context, agent: str, paths: Sequence[str], conflicts: Sequence[Mapping[str, Any]]) -> Holders:

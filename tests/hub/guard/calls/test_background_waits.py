@@ -102,6 +102,18 @@ def test_a_wait_for_lines_ends_with_their_writers_turn(agents):
     waiter.edit(FILE, "5", "6")
 
 
+def test_a_release_without_a_commit_ends_the_wait_too(agents):
+    holder, waiter = agents
+    holder.append(FILE, "last = 1")
+    holder.run("synapse-git claim src -t basket")
+    wait = Wait(waiter, waiter.edit(FILE, "a = 1", "a = 2", check=False).refusal)
+
+    holder.play_turn("give it up", ["synapse-git release basket"])
+
+    assert "finish your task" in wait.output()
+    waiter.edit(FILE, "a = 1", "a = 2")
+
+
 def test_only_an_agent_that_will_be_woken_is_sent_to_the_background(box, agents):
     holder, waiter = agents
     holder.run("synapse-git claim src -t basket")
