@@ -2,8 +2,8 @@ repos:
   - repo: local
     hooks:
       - id: checks
-        name: ruff, mypy, import-linter and shellcheck
+        name: ruff, mypy, import-linter, shellcheck and Biome
         entry: nox -R -s lint
         language: system
-        types_or: [python, shell]
+        types_or: [python, shell, javascript]
         pass_filenames: false

@@ -67,7 +67,7 @@ def lowest(session: nox.Session) -> None:
 
 @nox.session
 def lint(session: nox.Session) -> None:
-    """The static checks of CI: ruff, mypy, import-linter and shellcheck."""
+    """The static checks of CI: ruff, mypy, import-linter, shellcheck and Biome."""
     _prepare(session)
     session.run(".ci/check", external=True)
 
