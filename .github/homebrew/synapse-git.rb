@@ -1,6 +1,6 @@
 # The release workflow fills in VERSION and SHA256 and puts this into the tap.
 class SynapseGit < Formula
-  desc "Safety net for coding agents in Git: undo their turns, keep your edits"
+  desc "Guard for Git repositories that coding agents work in"
   homepage "https://pypi.org/project/synapse-git/"
   url "https://files.pythonhosted.org/packages/source/s/synapse-git/synapse_git-VERSION.tar.gz"
   sha256 "SHA256"
@@ -8,15 +8,17 @@ class SynapseGit < Formula
 
   depends_on "cryptography"
   depends_on "pygit2"
-  # Installed hooks name a file in libexec/lib/python3.13. With a later Python, keep that path as a link.
-  depends_on "python@3.13"
+  # Homebrew builds those two for its two newest Pythons only. Check them before each release.
+  depends_on "python@3.14"
 
   # The extension module of watchfiles is a dylib whose header has no room for the longer ID that Homebrew would write.
   preserve_rpath
 
   def install
-    system "python3.13", "-m", "venv", "--system-site-packages", libexec
+    system "python3.14", "-m", "venv", "--system-site-packages", libexec
     system libexec/"bin/python", "-m", "pip", "install", buildpath
+    # Hooks that earlier releases installed name a file in this directory. Keep a link for each former Python.
+    (libexec/"lib").install_symlink "python3.14" => "python3.13"
     # Git hooks remember the interpreter, so it goes by the path that stays the same over upgrades.
     %w[synapse-git git-synapse].each do |name|
       (bin/name).write "#!/bin/sh\nexec '#{opt_libexec}/bin/python' -I -m synapse_git \"$@\"\n"
