@@ -51,6 +51,7 @@ RELEASES = (
     "4f08a2e",
     "65604d2",
     "666789b",
+    "045f24a",
 )
 """The commit of every release, oldest first. Add one when it is published."""
 
