@@ -39,8 +39,8 @@ _LONG_FIRST = (
 )
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    kinds.add_options(parser)
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.register(kinds)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -59,8 +59,7 @@ def pytest_collectstart() -> None:
     gc.disable()
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    kinds.select(config, items)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: next(rank for rank, start in enumerate(_LONG_FIRST) if item.nodeid.startswith(start)))
 
 

@@ -52,7 +52,7 @@ from synapse_hub.team.transfer import TeamInheritBody, TeamTransferBody
 from tests.faults.scale import long_only, variants
 from tests.hub.team.hosts import Host, free_port, invite, join, origin
 from tests.hub.team.proxy import Proxy
-from tests.support import cli_reference, kinds, recording, systemd, undo_picture
+from tests.support import cli_reference, recording, systemd, undo_picture
 from tests.support.box import Box
 from tests.support.releases import RELEASES
 from tests.support.waiting import until
@@ -532,17 +532,3 @@ def test_invariants_name_the_constants_of_the_code() -> None:
         defined |= _symbols(path)
     named = {code for code in _codes(INVARIANTS.read_text()) if re.fullmatch(r"[A-Z][A-Z_]+", code)}
     assert named <= defined
-
-
-def test_the_list_of_slow_tests_names_tests_that_exist() -> None:
-    for line in kinds.listed_as_slow():
-        # The test of a state machine is its class. Hypothesis adds the method.
-        path, *_, name = line.removesuffix("::runTest").split("::")
-        assert re.search(rf"\b{name}\b", (ROOT / path).read_text()), line
-
-
-def test_the_list_of_serial_tests_names_tests_that_exist() -> None:
-    for line in kinds.listed_as_serial():
-        path, _, name = kinds.function_of(line).partition("::")
-        text = (ROOT / path).read_text()
-        assert not name or f"def {name}(" in text, line

@@ -1,6 +1,10 @@
 """An upgrade of Python removes the standard library under a running hub."""
 
+import pytest
+
 from synapse_hub import upgrade
+
+pytestmark = pytest.mark.slow
 
 
 def test_the_hub_restarts_once_its_standard_library_is_gone(tmp_path, monkeypatch):

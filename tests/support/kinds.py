@@ -1,84 +1,110 @@
-"""Which tests a run has: the quick ones by default, the others with ``--slow`` and ``--serial``, or ``--all``.
+"""A pytest plugin that picks a run's tests: the quick ones, or those of ``--slow``, ``--serial`` or ``--all``.
 
-A test is slow if ``slow_tests.txt`` lists its function. A `long_only` case runs in the long form, and as a slow test if
-it is the first of a function that has no other. What is left out is deselected, so a skip always means that this
-machine lacks something. Naming files or tests on the command line runs their slow and serial ones too.
+A test is slow if it can start a hub, which one of its fixtures or the mark ``hub`` tells, or if it is marked ``slow``.
+So are the suites in `_SLOW_SUITES`. The mark ``quick`` overrules all that.
+A `long_only` case runs in the long form, and as a slow test if it is the first of a function that has no other.
+A ``serial`` test races a real deadline, so CI runs it last, with nothing beside it.
 
-A test is serial if ``serial_tests.txt`` lists it. The product answers within fixed times, or else says that it is busy,
-so beside other tests these would fail now and then. CI runs them last, one at a time.
+What is left out is deselected, so a skip always means that this machine lacks something. Naming files or tests on the
+command line runs their slow and serial ones too.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from pathlib import Path
+from contextlib import ExitStack
+from unittest import mock
 
 import pytest
 
 from tests.faults.scale import LONG
 
-SLOW_LIST = Path(__file__).parents[1] / "slow_tests.txt"
-SERIAL_LIST = SLOW_LIST.with_name("serial_tests.txt")
+# The fixtures of the conftest files that make a `Box`. The others, such as `repo`, build on these.
+_HUB_FIXTURES = frozenset({"box", "account", "alone", "crowd", "own_hub", "running"})
+_SLOW_FIXTURES = frozenset({"chromium", "database_server"})
+# Most of these run whole installations, in ways of their own.
+_SLOW_SUITES = ("tests/days/", "tests/e2e/", "tests/faults/")
+# Any command or hook in a box may start a hub.
+_HUB_STARTERS = (
+    "tests.support.box.Box.__init__",
+    "tests.faults.served.Served.__init__",
+    "synapse_git.base.hub_process.spawn",
+)
+_LEFT_OUT = pytest.StashKey[int]()
 
 
-def add_options(parser):
+def pytest_addoption(parser):
     parser.addoption("--slow", action="store_true", help="run only the tests that are too slow for the usual run")
     parser.addoption("--serial", action="store_true", help="run only the tests that race a deadline; add -n 0")
     parser.addoption("--all", action="store_true", help="run the slow and serial tests too")
 
 
-def listed_as_slow():
-    return _listed(SLOW_LIST)
-
-
-def listed_as_serial():
-    return _listed(SERIAL_LIST)
-
-
-def _listed(file):
-    return {line for line in file.read_text().splitlines() if line and not line.startswith("#")}
-
-
-def function_of(nodeid):
-    return nodeid.partition("[")[0]
-
-
-def select(config, items):
+def pytest_collection_modifyitems(config, items):
     """Deselect what this run leaves out."""
     if LONG:
         return
-    samples, listed = _samples_of_long_tests(items), listed_as_slow()
-    usual = [item for item in items if not item.get_closest_marker("long_only")]
-    slow = {item for item in usual if function_of(item.nodeid) in listed}
-    serial = _serial_among([*usual, *samples])
+    usual = {item for item in items if not item.get_closest_marker("long_only")}
+    everything = usual | _samples_of_long_tests(items)
+    serial = {item for item in everything if item.get_closest_marker("serial")}
+    quick = set(filter(_is_quick, usual)) - serial
     if config.option.all:
-        chosen = {*usual, *samples}
+        chosen = everything
     elif config.option.serial:
         chosen = serial
     elif config.option.slow:
-        chosen = (slow | samples) - serial
+        chosen = everything - quick - serial
     elif config.args_source is pytest.Config.ArgsSource.ARGS:
-        chosen = {*usual}
+        chosen = usual
     else:
-        chosen = {*usual} - slow - serial
+        chosen = quick
+        config.stash[_LEFT_OUT] = len(everything - quick)
+        if hasattr(config, "workeroutput"):
+            config.workeroutput["left_out"] = config.stash[_LEFT_OUT]
     config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
     items[:] = [item for item in items if item in chosen]
 
 
-def _serial_among(items):
-    listed, serial = listed_as_serial(), set()
-    for item in items:
-        file = item.nodeid.partition("::")[0]
-        if listed & {file, function_of(item.nodeid), item.nodeid}:
-            serial.add(item)
-    return serial
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node):
+    """With xdist only the workers collect, and only the controller prints."""
+    if left_out := getattr(node, "workeroutput", {}).get("left_out"):
+        node.config.stash[_LEFT_OUT] = left_out
+
+
+def pytest_terminal_summary(terminalreporter, config):
+    if left_out := config.stash.get(_LEFT_OUT, 0):
+        terminalreporter.write_line(f"Left out: {left_out} tests that can start a hub or take long. CI runs them.")
+        terminalreporter.write_line("To run them too: ./install.sh --test --all")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item):
+    """Keep the quick run quick: a test that is in it by default fails if it or its fixtures reach for a hub."""
+    is_marked = any(map(item.get_closest_marker, ("quick", "serial", "long_only")))
+    with ExitStack() as patches:
+        if _is_quick(item) and not is_marked:
+            for starter in _HUB_STARTERS:
+                patches.enter_context(mock.patch(starter, _refuse_hub))
+        return (yield)
+
+
+def _refuse_hub(*_arguments, **_options):
+    pytest.fail("this test can start a hub: use the fixture `box`, or add @pytest.mark.hub")
+
+
+def _is_quick(item):
+    if item.get_closest_marker("quick"):
+        return True
+    if item.get_closest_marker("hub") or item.get_closest_marker("slow") or item.nodeid.startswith(_SLOW_SUITES):
+        return False
+    return (_HUB_FIXTURES | _SLOW_FIXTURES).isdisjoint(item.fixturenames)
 
 
 def _samples_of_long_tests(items):
     """One case of each function whose every case is `long_only`: the first that this machine can run."""
     cases_of = defaultdict(list)
     for item in items:
-        cases_of[function_of(item.nodeid)].append(item)
+        cases_of[item.nodeid.partition("[")[0]].append(item)
     samples = set()
     for cases in cases_of.values():
         runnable = [case for case in cases if _can_run(case)] or cases

@@ -11,8 +11,6 @@ from synapse_git.client import hub_client
 from tests.support.box import Box
 
 FACTOR = 3
-# A real agent's timeout cannot be stretched.
-_NEVER_STRETCHED = ("tests/real_agents/", "tests/bench/")
 # `Box` runs commands in this process, which has imported the real values.
 _CLIENT_DEADLINES = ("CLIENT_DEADLINE_SECONDS", "HOOK_START_DEADLINE_SECONDS", "_QUERY_DEADLINE_S")
 _REAL_SECONDS = {name: getattr(hub_client, name) for name in _CLIENT_DEADLINES}
@@ -21,8 +19,7 @@ _REAL_SECONDS = {name: getattr(hub_client, name) for name in _CLIENT_DEADLINES}
 @contextmanager
 def applied_to(node):
     """Set the factor of a test or a module for new boxes, and for commands in this process."""
-    is_real = node.get_closest_marker("real_deadlines") or node.nodeid.startswith(_NEVER_STRETCHED)
-    factor = 1 if is_real else FACTOR
+    factor = 1 if node.get_closest_marker("real_deadlines") else FACTOR
     stretched = {name: seconds * factor for name, seconds in _REAL_SECONDS.items()}
     with mock.patch.object(Box, "deadline_factor", factor), mock.patch.multiple(hub_client, **stretched):
         yield

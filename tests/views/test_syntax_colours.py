@@ -1,5 +1,7 @@
 """The positions of a patch's syntax colours."""
 
+import pytest
+
 from synapse_git.views import syntax_colours
 
 
@@ -26,6 +28,7 @@ def test_each_side_is_coloured_by_itself_in_the_language_of_its_file(box, monkey
     ]
 
 
+@pytest.mark.slow
 def test_a_patch_stays_plain_when_the_time_is_up(monkeypatch):
     monkeypatch.setattr(syntax_colours, "_TIMEOUT_S", 0.001)
     assert coloured("+++ b/slow.py\n@@ -0,0 +1 @@\n+pass\n") == []

@@ -6,6 +6,8 @@ from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.work.checkout_work import Work
 from tests.changes.recorded import Recorded
 
+pytestmark = pytest.mark.quick
+
 
 def versions(marked):
     """HEAD, the file after ana, after bob, and with bob's changes alone.

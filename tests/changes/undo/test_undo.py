@@ -2,7 +2,11 @@
 
 import os
 
+import pytest
+
 from tests.changes.recorded import Recorded, numbered
+
+pytestmark = pytest.mark.quick
 
 
 def left(outcome):

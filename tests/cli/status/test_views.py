@@ -26,6 +26,8 @@ from tests.support import busy_day
 from tests.support.box import PROGRAMS, Box
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.hub
+
 TEAM = ("claude-1", "claude-2", "codex-1", "gemini-1")
 
 

@@ -10,6 +10,8 @@ from tests.support.box import Box
 from tests.support.live_terminal import live_view
 from tests.support.shop import as_person
 
+pytestmark = pytest.mark.hub
+
 
 @pytest.fixture(scope="module")
 def day(tmp_path_factory):

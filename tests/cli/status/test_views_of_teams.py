@@ -14,6 +14,8 @@ from tests.support.box import Box
 from tests.support.live_terminal import live_view
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.hub
+
 ODD = "<img src=x>\x1b[2J"
 CONFLICT = "cart on b and your main conflict in src/a.py"
 

@@ -10,6 +10,8 @@ from tests.support.hooking import picture
 from tests.support.releases import Installation
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.hub
+
 _KEEP = "import os; from synapse_git import backups; backups.keep_copy(os.getcwd(), os.getcwd() + '/.git', 'a test')"
 
 

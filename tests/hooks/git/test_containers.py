@@ -14,6 +14,8 @@ from tests.faults.scale import variants
 from tests.support.box import Box
 from tests.support.hooking import allowed, claim, log, picture, refused, script
 
+pytestmark = pytest.mark.hub
+
 
 class Sides:
     """Renames stand in for mounts: only the side that is entered has its home, and the checkout at its own path."""

@@ -85,6 +85,7 @@ def test_doctor_explains_and_uninstall_hands_the_upload_over(box, repo):
     assert push(box).code == 0 and stored.exists()
 
 
+@pytest.mark.hub
 def test_the_upgrade_mends_guarded_repositories(tmp_path):
     """The first push meets the old hook, and is stopped. Each repository gets a hooks directory of its own."""
     program = Installation(tmp_path / "program", LAST_RELEASE_WITHOUT_UPLOAD)

@@ -11,6 +11,8 @@ from synapse_hooks.git import hook_config
 from tests.support.box import Box
 from tests.support.hooking import allowed, claim, hooks_dir, log, refused, script
 
+pytestmark = pytest.mark.hub
+
 # A real bash 3.2, if there is one to test with.
 BASH = os.environ.get("TEST_BASH") or shutil.which("bash")
 

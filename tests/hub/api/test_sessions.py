@@ -29,6 +29,8 @@ from tests.faults.served import JSON, Served, ask
 from tests.support.stopwatch import Stopwatch
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.hub
+
 _PATIENCE_S = 10.0
 
 

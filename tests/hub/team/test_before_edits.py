@@ -9,6 +9,8 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.releases import Installation
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.hub
+
 
 def install_old_release(host):
     program = Installation(host.home / "program", "324ec93")

@@ -1,8 +1,12 @@
 """The owner chooses whether edits warn or lock, and every member follows."""
 
+import pytest
+
 from synapse_hub import hub_config
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, found, join, switch
 from tests.support.waiting import until
+
+pytestmark = pytest.mark.hub
 
 
 def test_members_follow_a_change_also_after_having_been_away(team):

@@ -9,6 +9,8 @@ import pytest
 from synapse_hub.team.invitations import FILE, Invitations, OpenInvitation, read_token
 from tests.hub.team.hosts import NAMESPACE, Host, found, invite, join
 
+pytestmark = pytest.mark.hub
+
 
 @pytest.fixture
 def hosts(tmp_path):

@@ -1,7 +1,11 @@
 """`send --to MACHINE` reaches the person there."""
 
+import pytest
+
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join
 from tests.support.waiting import until
+
+pytestmark = pytest.mark.hub
 
 
 def bodies(host, agent=""):

@@ -15,6 +15,7 @@ from tests.support.box import Box
 from tests.support.waiting import until
 
 
+@pytest.mark.quick
 def test_inv_mh_1_one_path_has_one_holder_on_two_hosts(shared: tuple[Host, Host]) -> None:
     """Claimed on the one, refused on the other, by the owner, in the same words; either way round."""
     a, b = shared
@@ -31,6 +32,7 @@ def test_inv_mh_1_one_path_has_one_holder_on_two_hosts(shared: tuple[Host, Host]
     assert refused.json()["conflicts"][0]["owner"] == "a/ana"
 
 
+@pytest.mark.quick
 def test_a_commit_of_what_is_held_on_the_other_host_is_refused(shared: tuple[Host, Host]) -> None:
     """Hooks on both machines know; what is one's own or free goes in."""
     a, b = shared
@@ -72,6 +74,7 @@ def test_an_agent_may_be_called_as_others_call_it_also_at_home(shared: tuple[Hos
         assert host.synapse("release", "-t", name, agent=long).code == 0
 
 
+@pytest.mark.quick
 def test_a_forwarded_claim_is_used_like_any_other(shared: tuple[Host, Host]) -> None:
     """Seen, shown, renewed, updated, resumed, handed over and given back where it was taken."""
     a, b = shared

@@ -10,6 +10,8 @@ from tests.hub.team import network
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, edits_of, free_port, invite, join, pair
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.hub
+
 INIT = ("team", "init", NAMESPACE, "--listen", "127.0.0.1:0")
 
 

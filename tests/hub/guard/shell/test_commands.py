@@ -190,6 +190,7 @@ BEYOND_A_LIMIT = {
 
 
 @pytest.mark.parametrize("limit", BEYOND_A_LIMIT)
+@pytest.mark.slow
 def test_a_line_beyond_a_limit_says_which(limit, top, monkeypatch):
     # A slow machine would hit this limit first.
     monkeypatch.setattr("synapse_hub.guard.shell.model.limits._MAX_CPU_S", 30.0)

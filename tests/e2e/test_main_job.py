@@ -1,0 +1,30 @@
+"""The main job with real hooks and a hub, for the quick run."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks
+
+pytestmark = pytest.mark.quick
+
+
+def test_a_commit_is_refused_until_the_claim_is_released(box, repo):
+    box.done("synapse-git", "claim", "src", "-t", "login", agent="ana")
+    box.write("src/a.py")
+    refused = box.git("commit", "-qam", "change", agent="ben")
+    assert refused.code == 1 and "SCOPE_CONFLICT" in refused.err
+    box.done("synapse-git", "release", "-t", "login", agent="ana")
+    assert box.git("commit", "-qam", "change", agent="ben").code == 0
+
+
+def test_undo_and_redo_of_a_turn_leave_your_line(box, repo):
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    agent = SimulatedAgent.started(box, route=InstalledHooks)
+    agent.event("UserPromptSubmit", prompt="add a limit")
+    agent.append("src/a.py", "limit = 2")
+    agent.event("Stop")
+    file = box.write("src/a.py", "mine = 0\na = 1\nlimit = 2\n")
+    box.done("synapse-git", "undo")
+    assert file.read_text() == "mine = 0\na = 1\n"
+    box.done("synapse-git", "redo")
+    assert file.read_text() == "mine = 0\na = 1\nlimit = 2\n"
