@@ -26,7 +26,7 @@ from synapse_hub.service.verdicts import Trial
 
 
 class MoveNotices:
-    """Paths are spelled as in claims."""
+    """Posts the notices that follow a move of ``HEAD``. Paths are spelled as in claims."""
 
     def __init__(self, services: Services, sessions: Sessions, work: WorkOwners) -> None:
         self._services = services
@@ -68,7 +68,14 @@ class MoveNotices:
         if is_landing(self._services, here):
             return
         question = Question("", here.namespace(), here.tree(), action.value)
-        trial = Trial(self._services, question, principal=of_user(os.geteuid()))
+        present = {claim.owner for claim in self._services.claims.in_worktree(here.tree())}
+        present.update(self._sessions.in_checkout(here.root))
+
+        def is_unaffected(holder: str) -> bool:
+            # Each worker's update of its worktree moves files that others have claimed in all worktrees.
+            return action is Action.REF and holder not in present
+
+        trial = Trial(self._services, question, principal=of_user(os.geteuid()), outranks=is_unaffected)
         trial.judge(sorted(paths))
         if trial.verdict.refused:
             self._services.hub.transact(RecordEvent(trial.verdict.evidence(moved=True)))
