@@ -1,15 +1,19 @@
-"""Find the later undos that are in the way of a redo, by reversing them in memory."""
+"""Find the later undos and turns that are in the way of a redo, by trying it in memory."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from synapse_git.changes.turns import review
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.model import steps
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.recovery import lost_lines
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL
 from synapse_git.history.storage.store import Stored
+from synapse_git.history.storage.turns import Turn
 
 
 def needed_before(
@@ -28,6 +32,38 @@ def needed_before(
         if rest and _all_fit(work, versions, [*rest, undo], paths):
             needed = rest
     return needed
+
+
+def turns_in_the_way(work: Work, undo: StandingUndo, paths: Collection[str]) -> list[Turn]:
+    """Find the turns since which ``undo`` no longer fits into these files, newest first. Raises: CheckoutError."""
+    versions = FileVersions(work.store, work.tree)
+    found = set[Turn]()
+    for stored in undo.entries:
+        if stored.path not in paths:
+            continue
+        obstacle = None
+        for later in reversed(work.store.entries_from(work.worktree, stored.path, stored.id)):
+            if _reversed(versions, stored, versions.load(versions.change(later).after)) is not None:
+                break
+            obstacle = later
+        if obstacle:
+            found.update(_turns_behind(work, obstacle))
+    return sorted(found, key=lambda turn: turn.start, reverse=True)
+
+
+def _turns_behind(work: Work, change: Stored) -> list[Turn]:
+    """The turn that made a change, or those that a redo brought back with it."""
+    entry, redone = change.entry, set[tuple[str, int]]()
+    if entry.call.startswith(REDO_CALL):
+        for stored in work.store.entries_of(work.worktree, change.path):
+            if stored.entry.call == UNDO_CALL + entry.call.removeprefix(REDO_CALL):
+                redone.update(stored.entry.undone_turns)
+    found = []
+    for turn in turns.latest(work.store)[0]:
+        has_made_it = turn.start <= entry.at < turn.end and review.is_by(turn.agent, entry)
+        if has_made_it or (turn.agent, turn.number) in redone:
+            found.append(turn)
+    return found
 
 
 def _all_fit(work: Work, versions: FileVersions, undos: Sequence[StandingUndo], paths: Collection[str]) -> bool:

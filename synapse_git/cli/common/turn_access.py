@@ -1,10 +1,9 @@
-"""What `turns`, `diff` and `undo` share about turns: the options that choose one, and how one is named."""
+"""Find the agent and the turns that a command's operands and options mean."""
 
 from __future__ import annotations
 
 import os
-import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 import click
@@ -13,15 +12,17 @@ from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.cli.common import work_access
+from synapse_git.cli.common import turn_names, work_access
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.turn_names import TurnNames
 from synapse_git.history.lines.writers import YOU, sessions_of
 from synapse_git.history.storage import turns
 from synapse_git.repo import guard_settings
 
-NUMBER = click.IntRange(1, 999_999_999)
-_TURNS = re.compile("[0-9]{1,99}(-[0-9]{0,99})?")
-_MAX_SPAN = 1000
+turn_option = click.option(
+    "--turn", "turn_words", metavar="N", multiple=True, help="Turn N, or several: 3,5 or 3-5. See `turns`."
+)
 
 
 def check_choice(writer: str | None, given: Mapping[str, object]) -> None:
@@ -34,39 +35,45 @@ def check_choice(writer: str | None, given: Mapping[str, object]) -> None:
 
 
 class Operands(NamedTuple):
-    """``numbers``: of the turns typed as ``3`` or ``3-5``. ``since``: the one typed as ``3-``, or 0."""
+    """What was typed. ``is_short``: a turn was named without ``--turn``."""
 
     writer: str | None
-    numbers: Sequence[int]
-    since: int
+    turns: TurnNames
     paths: tuple[str, ...]
+    is_short: bool
 
 
-def split_operands(context: Context, work: Work, writer: str | None, paths: Sequence[str]) -> Operands:
-    """Read ``[WRITER] [TURN]... [PATH]...``. A number is a turn, unless a writer or, after one, a file has that name.
+def split_operands(
+    context: Context, work: Work, writer: str | None, paths: Sequence[str], turn_words: Sequence[str]
+) -> Operands:
+    """Read ``[WRITER] [TURN]... [PATH]...``, and the values of ``--turn``. Raises: UsageError.
 
-    Raises: UsageError.
+    A word such as ``3,5`` names turns, unless a writer or a file has that name. A plain number is a file only after
+    a writer.
     """
+
+    def names_turns(word: str, *, after_writer: bool) -> bool:
+        may_be_file = after_writer or "," in word
+        return turn_names.is_name(word) and not (may_be_file and _is_file(context, work, word))
+
     words, rest = [], list(paths)
-    if writer and _TURNS.fullmatch(writer) and not work_access.is_known(context, work, writer):
+    if writer and names_turns(writer, after_writer=False) and not work_access.is_known(context, work, writer):
         words.append(writer)
         writer = None
     for word in paths[: click.get_current_context().meta[work_access.OPERANDS_BEFORE_DASHES]]:
-        if not _TURNS.fullmatch(word) or (writer and _is_file(context, work, word)):
+        if not names_turns(word, after_writer=bool(writer)):
             break
         words.append(rest.pop(0))
-    numbers: list[int] = []
-    for word in words:
-        first, dash, last = word.partition("-")
-        span = range(int(first), int(last or first) + 1)
-        if not 0 < span.start < span.stop <= span.start + _MAX_SPAN:
-            raise UsageError(f"{word} names no turn. To see the numbers: synapse-git turns")
-        if dash and not last:
-            if len(words) > 1:
-                raise UsageError(f"{word} cannot be combined with other turns. Give its last turn too")
-            return Operands(writer, (), span.start, tuple(rest))
-        numbers += span
-    return Operands(writer, numbers, 0, tuple(rest))
+    return Operands(writer, turn_names.parse([*words, *turn_words]), tuple(rest), is_short=bool(words))
+
+
+def numbers_of(work: Work, agent: str, named: TurnNames) -> list[int]:
+    """List the agent's turns that are named, with ``3-`` spelled out. Raises: UsageError, if one does not exist."""
+    from synapse_git.changes.turns import review  # slow to load
+
+    for number in named.numbers or [named.since]:
+        review.find(work.store, agent, number)
+    return [turn.number for turn in turns.of(work.store, agent) if named.includes(turn.number)]
 
 
 def _is_file(context: Context, work: Work, word: str) -> bool:
@@ -74,8 +81,27 @@ def _is_file(context: Context, work: Work, word: str) -> bool:
     return exists or bool(work.files(work_access.pathspecs(context, work, [word])))
 
 
-def implied_agent(context: Context, work: Work) -> str:
-    """Whose turn is meant: the acting agent's, or the latest if all others had ended before it. Raises: UsageError."""
+def implied_agent(context: Context, work: Work, named: TurnNames, typed_for: Callable[[str], CommandLine]) -> str:
+    """Find whose turns are meant if no agent is named. Raises: UsageError.
+
+    ``typed_for``: gives the caller's command with an agent's name, for the case that only others have those turns.
+    """
+    agent = _latest_agent(context, work)
+    wanted = {*named.numbers, named.since} - {0}
+    missing = wanted - {turn.number for turn in turns.of(work.store, agent)}
+    if not missing or work_access.acting_agent(context):
+        return agent
+    commands = []
+    for other, own_turns in turns.by_agent(work.store).items():
+        if wanted <= {turn.number for turn in own_turns}:
+            commands.append(f"\n  {typed_for(other)}")
+    if commands:
+        raise UsageError(f"there is no {called(agent, min(missing))}. For that of another agent:{''.join(commands)}")
+    return agent
+
+
+def _latest_agent(context: Context, work: Work) -> str:
+    """The session in which the command was typed, or the latest agent if all others had ended before its turn."""
     if agent := work_access.meant_session(context):
         return agent
     by_agent = turns.by_agent(work.store)

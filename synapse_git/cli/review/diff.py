@@ -10,10 +10,9 @@ from typing import Any
 import click
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import UsageError
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, matches, names_of
-from synapse_git.cli.common import output, pager, turn_access, work_access
+from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
@@ -27,7 +26,7 @@ _SHOWN_TIES = 3
 @click.option("--stat", is_flag=True, help="Only list the files, with the numbers of changed lines.")
 @click.option("--new", is_flag=True, help="The finished turns that you have not seen; see `seen`.")
 @click.option("--last", is_flag=True, help="What the agent changed in its last turn, committed or not.")
-@click.option("--turn", metavar="N", type=turn_access.NUMBER, help="The same for turn N; see `turns`.")
+@turn_access.turn_option
 @click.option("--branch", is_flag=True, help="All unmerged changes on the agent's branch, committed or not.")
 def diff(
     context: Context,
@@ -36,7 +35,7 @@ def diff(
     stat: bool,
     new: bool,
     last: bool,
-    turn: int | None,
+    turn_words: tuple[str, ...],
     branch: bool,
 ) -> None:
     """Show uncommitted changes, grouped by writer.
@@ -47,23 +46,21 @@ def diff(
     \b
       synapse-git diff --stat             # who has changed what
       synapse-git diff --new              # what is new to you, by any agent
-      synapse-git diff 3                  # what turn 3 changed
+      synapse-git diff 3                  # what turn 3 changed; also 3,5 or 3-5
       synapse-git diff claude-1 -- src    # one agent's changes in src
       synapse-git diff claude-1 --last    # those since your last prompt
       synapse-git diff claude-1 --branch  # all that would land
     """
     with work_access.open_work(context, up_to_date=False) as work:
-        if not (last or turn):
+        named = turn_names.parse(turn_words)
+        if not (last or named):
             work_access.refresh_for_reading(context, work)
         if writer and not branch and _is_path(context, work, writer):
             paths = (writer, *paths)
             writer = None
         elif not branch:  # a branch may have a number as its name
-            writer, numbers, since, paths = turn_access.split_operands(context, work, writer, paths)
-            if since or len(numbers) + bool(turn) > 1:
-                raise UsageError("diff shows one turn at a time. Give one number")
-            turn = numbers[0] if numbers else turn
-        turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": turn, "--branch": branch})
+            writer, named, paths, _ = turn_access.split_operands(context, work, writer, paths, turn_words)
+        turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": named, "--branch": branch})
         if branch:
             from synapse_git.cli.review import diff_branch  # slow to load
 
@@ -72,10 +69,10 @@ def diff(
             from synapse_git.cli.review import diff_new  # slow to load
 
             diff_new.show_new(context, work, writer, paths, stat=stat)
-        elif last or turn:
+        elif last or named:
             from synapse_git.cli.review import diff_turn  # slow to load
 
-            diff_turn.show_turn(context, work, writer, turn, paths, stat=stat)
+            diff_turn.show_turns(context, work, writer, named, paths, stat=stat)
         else:
             _show_uncommitted(context, work, writer, paths, stat=stat)
 

@@ -7,22 +7,48 @@ from collections.abc import Sequence
 from contextlib import closing
 
 from synapse_git.base import repo_paths
+from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.cli.common import output, pager, turn_access, work_access
+from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
+from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.turn_names import TurnNames
 from synapse_git.cli.review.other_repositories import OtherRepositories
 from synapse_git.history.lines.writers import YOU, explain_doubt
 from synapse_git.repo import guard_settings
 
 
-def show_turn(
-    context: Context, work: Work, agent: str | None, number: int | None, paths: Sequence[str], *, stat: bool
+def show_turns(
+    context: Context, work: Work, agent: str | None, named: TurnNames, paths: Sequence[str], *, stat: bool
 ) -> None:
-    """``number``: None for the last one."""
-    agent = agent or turn_access.implied_agent(context, work)
+    """Show the patch of each named turn, or else of the last one. Raises: UsageError."""
+
+    def typed_for(other: str) -> CommandLine:
+        command = CommandLine(["diff", other, *named.words], paths, context.directory_option)
+        return command.adding("--stat") if stat else command
+
+    agent = agent or turn_access.implied_agent(context, work, named, typed_for)
+    if not named:
+        _show_turn(context, work, agent, None, paths, stat=stat)
+        return
+    numbers = turn_access.numbers_of(work, agent, named)
+    if context.json and len(numbers) > 1:
+        raise UsageError("diff --json shows one turn at a time. Give one number")
+    for number in numbers:
+        if len(numbers) > 1:
+            output.result(f"# {turn_access.called(agent, number)}")
+            output.flush()
+        _show_turn(context, work, agent, number, paths, stat=stat)
+
+
+def _show_turn(
+    context: Context, work: Work, agent: str, number: int | None, paths: Sequence[str], *, stat: bool
+) -> None:
+    # A diff has whole files, also for a path that was pasted with its line.
+    paths = [turn_names.existing_path(context.directory, path) or path for path in paths]
     turn = turn_review.find(work.store, agent, number)
     entries = turn_review.entries_of(work.store, agent, turn.start, turn.end)
     changed = sorted({stored.path for stored in entries})

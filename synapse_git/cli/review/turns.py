@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable, Sequence
 from contextlib import closing
 from itertools import pairwise
@@ -16,7 +15,7 @@ from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
 from synapse_git.changes.work.checkout_work import Work, is_called
-from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common import output, turn_names, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
@@ -133,8 +132,7 @@ def _operands(
 
 
 def _exists(context: Context, place: str) -> bool:
-    names = filter(None, (place, place.rpartition(":")[0]))
-    return any(os.path.lexists(os.path.join(context.directory, name)) for name in names)
+    return bool(turn_names.existing_path(context.directory, place))
 
 
 def _at_places(context: Context, work: Work, recorded: Sequence[Turn], paths: Sequence[str]) -> list[Turn]:

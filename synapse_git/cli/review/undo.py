@@ -17,10 +17,11 @@ from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.undo_key import next_turn, reasons, ways_on
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.cli.common import output, pager, turn_access, work_access
+from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.turn_names import TurnNames
 from synapse_git.cli.review import prompted_undo, undo_patch, undo_questions, undo_ranges, undo_step
 from synapse_git.cli.review.other_repositories import OtherRepositories
 from synapse_git.cli.review.undo_advice import UndoAdvice, manner_of, words_of
@@ -59,8 +60,8 @@ class _Target(NamedTuple):
     "writer", required=False, metavar="[WRITER] [TURN]...", type=text, shell_complete=work_access.complete_writers
 )
 @click.argument("paths", nargs=-1, metavar="[-- PATH[:LINES]...]", shell_complete=complete_files)
-@click.option("--turn", metavar="N", multiple=True, type=turn_access.NUMBER, help="Turn N. Can be repeated.")
-@click.option("--since", metavar="N", type=turn_access.NUMBER, help="Turn N and all later ones.")
+@turn_access.turn_option
+@click.option("--since", metavar="N", type=turn_names.NUMBER, help="Turn N and all later ones.")
 @click.option("--last", is_flag=True, help="The turn since your last prompt, even if it is still running.")
 @click.option("--step", is_flag=True, help="WRITER's newest turn that is not undone.")
 @click.option("--committed", is_flag=True, help="Also what those turns have in commits. No commit is changed.")
@@ -117,8 +118,8 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
 
 def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str], options: dict[str, Any]) -> _Wish:
     """Raises: UsageError."""
-    writer, short_numbers, short_since, paths = turn_access.split_operands(context, work, writer, paths)
-    numbers = sorted({*short_numbers, *options.pop("turn")})
+    operands = turn_access.split_operands(context, work, writer, paths, options.pop("turn_words"))
+    writer, (numbers, short_since), paths, is_short = operands
     since, is_step = options.pop("since"), options.pop("step")
     turn_access.check_choice(
         writer, {"--last": options["last"], "--turn": numbers, "--since": since, "--step": is_step, "N-": short_since}
@@ -134,9 +135,13 @@ def _read(context: Context, work: Work, writer: str | None, paths: Sequence[str]
         if request.with_corrections:
             request = ways_on.all_turns(work, request)
     if not writer and not is_step:
-        request = request._replace(writer=turn_access.implied_agent(context, work))
+        named = TurnNames(numbers, request.since)
+        agent = turn_access.implied_agent(
+            context, work, named, lambda other: _typed(context, request._replace(writer=other), paths)
+        )
+        request = request._replace(writer=agent)
         _check_own_session(context, work, request, paths)
-    return _Wish(request, paths, is_step, asks=is_step or bool(short_numbers or short_since or request.turns))
+    return _Wish(request, paths, is_step, asks=is_step or is_short or bool(request.turns))
 
 
 def _carry_out(context: Context, work: Work, wish: _Wish) -> int:
@@ -191,8 +196,7 @@ def _exit_status(outcome: Outcome, wish: _Wish) -> int:
 def _check_not_a_file(context: Context, work: Work, request: Request, paths: Sequence[str]) -> None:
     """Raises: UsageError, if the caller has typed a path in the place of the writer."""
     word = request.writer
-    names = filter(None, (word, word.rpartition(":")[0]))
-    exists = any(os.path.lexists(os.path.join(context.directory, name)) for name in names)
+    exists = turn_names.existing_path(context.directory, word)
     may_be_deleted = "/" in word or "." in word
     if not (exists or may_be_deleted) or work_access.is_known(context, work, word):
         return

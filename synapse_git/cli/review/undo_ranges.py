@@ -15,7 +15,7 @@ from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.undo.request import LineRange
 from synapse_git.changes.work.checkout_work import Work, matches
-from synapse_git.cli.common import work_access
+from synapse_git.cli.common import turn_names, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage.turns import Turn
 
@@ -56,7 +56,9 @@ def parse_for_turns(
         entries += turn_review.entries_of(work.store, agent, recorded[0].start, math.inf)
     entries.sort(key=lambda stored: stored.id)
     changed = sorted({stored.path for stored in entries})
-    names = [re.sub(r"(?<=.):[0-9-]+$", "", operand) for operand in operands]
+    names = list(operands)
+    for operand in operands:
+        names += [path for path, lines in turn_names.split_place(operand) if _LINES.fullmatch(lines)]
     specs = work_access.pathspecs(context, work, names, among=changed)
     worktrees = [stored.worktree for stored in entries if matches(stored.path, specs)]
     if worktrees and work.worktree not in worktrees:
@@ -67,16 +69,22 @@ def parse_for_turns(
 
 
 def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]) -> LineRange | None:
-    """None if it is a plain path, or no file has the name before its last colon."""
-    name, _, numbers = operand.rpartition(":")
+    """None if it is a plain path, or no file has the name before its lines."""
+    readings = turn_names.split_place(operand)
     is_exclusion = re.match(r":(/?[!^]|\(.*exclude)", operand)
-    if not name or is_exclusion:
+    if not readings or is_exclusion:
         return None
-    literal, path = work_access.pathspecs(context, work, [operand, name])
+    (literal,) = work_access.pathspecs(context, work, [operand])
     if os.path.lexists(work.tree.full(literal)) or literal in changed or work.file(literal):
         return None
-    if not (os.path.lexists(work.tree.full(path)) or work.file(path)):
-        return None
+    for name, numbers in readings:
+        (path,) = work_access.pathspecs(context, work, [name])
+        if os.path.lexists(work.tree.full(path)) or work.file(path):
+            return _checked_range(work, operand, path, numbers)
+    return None
+
+
+def _checked_range(work: Work, operand: str, path: str, numbers: str) -> LineRange:
     first = last = 0
     if found := _LINES.fullmatch(numbers):
         first, last = int(found[1]), int(found[2] or found[1])

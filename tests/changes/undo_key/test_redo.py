@@ -1,6 +1,7 @@
 """`redo` reverses one undo, in all of its files or in none."""
 
 import os
+import re
 
 import pytest
 
@@ -8,6 +9,7 @@ from synapse_git.changes.undo_key import redoing
 from synapse_git.changes.undo_key.redo_request import RedoRequest
 from synapse_git.changes.work import worktree_files
 from synapse_git.history.lines.writers import Cause
+from synapse_git.history.recovery.reversal import Reversals
 from tests.changes.recorded import Recorded, numbered
 
 
@@ -224,3 +226,41 @@ def test_a_refused_rename_gets_no_advice_that_leaves_both_names(talk):
     said = talk.box.synapse("recover", "a", "--undo", undo_id).text
     assert "--force" in said and "--beside" not in said
     assert talk.changed() == ["MINE"] and not (talk.root / "c").exists()
+
+
+def test_a_save_while_the_redo_is_planned_stays(box, monkeypatch):
+    repo = Recorded(box, {"a": "a\n"})
+    repo.write("ana", "a", "new\n")
+    request, plan = RedoRequest(repo.undo("ana").id), Reversals.of
+
+    def save_after_planning(*arguments):
+        result = plan(*arguments)
+        box.write("a", "saved\n")
+        return result
+
+    monkeypatch.setattr(Reversals, "of", save_after_planning)
+    redone, _ = repo.with_recorder(lambda recorder: redoing.redo(recorder, request, lambda _: Cause()))
+    assert [file.path for file in redone.blocked] == ["a"]
+    assert repo.read("a") == "saved\n"
+
+
+def test_the_printed_commands_switch_between_two_attempts(talk):
+    talk.turn("as a grid", ("a", "line 15", "GRID"))
+    talk.press("undo")
+    talk.turn("as a row", ("a", "line 15", "ROW"))
+    talk.turn("unrelated", ("a", "line 25", "OTHER"))
+    for number, obstacle, line in (("1", "as a row", "GRID"), ("2", "as a grid", "ROW")):
+        said = talk.press("redo", number, code=1)
+        assert obstacle in said and "unrelated" not in said
+        for command in re.findall(r"synapse-git (?:undo|redo) .*", said):
+            talk.follow(command)
+        assert talk.changed() == [line, "OTHER"]
+
+
+def test_it_prints_how_to_stage_what_the_undo_unstaged(box, talk):
+    talk.turn("rename", "git mv a 'new [name]'", ("sub/b", "line 2", "UNSTAGED"))
+    before = box.done("git", "status", "--porcelain")
+    talk.press("undo")
+    said = talk.press("redo", cwd=talk.root / "sub")
+    box.done("sh", "-c", f"cd sub; {said.partition('To stage it: ')[2]}")
+    assert box.done("git", "status", "--porcelain") == before
