@@ -207,3 +207,13 @@ def test_the_rename_of_a_file_that_was_deleted_since_is_refused(box):
     repo = committed_turn(box, "mv f g")
     repo.run("you", "rm g")
     assert [(place.path, place.why) for place in undo(repo).left] == [("g", "built_on")]
+
+
+def test_among_equal_lines_a_clean_merge_overrules_the_replay(box):
+    repo = committed_turn(
+        box, r"printf 'task c\n  run it\ndone\n' >>f", {"f": "task a\n  run it\ndone\ntask b\n  run it\ndone\n"}
+    )
+    box.write("f", repo.read("f").replace("task b\n  run it\n", "task b\n"))
+    repo.run("you", "git commit -qam later")
+    assert not undo(repo).left
+    assert repo.read("f") == "task a\n  run it\ndone\ntask b\ndone\n"
