@@ -24,13 +24,18 @@ from synapse_hub.threads import in_own_thread
 
 
 class LinesBody(Body, frozen=True, kw_only=True):
+    """A range of lines in a request, counted from 1."""
+
     path: WirePath
     first: int
     last: int
 
 
 class UndoBody(Body, frozen=True, kw_only=True):
-    """``root``: the checkout's absolute path; ``agent``: the one that asks, '' for the person."""
+    """The body of a request to undo.
+
+    ``root``: the checkout's absolute path; ``agent``: the one that asks, '' for the person.
+    """
 
     root: WirePath
     writer: str
@@ -53,7 +58,7 @@ class UndoBody(Body, frozen=True, kw_only=True):
 
 
 class RedoBody(Body, frozen=True, kw_only=True):
-    """``id``: of the undo. The others are as in `UndoBody`."""
+    """The body of a request to redo. ``id``: of the undo. The others are as in `UndoBody`."""
 
     root: WirePath
     id: str

@@ -25,8 +25,9 @@ from synapse_hub.watch.histories import Histories
 
 
 class Undoing(NamedTuple):
-    """``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
+    """The hub's service for undo and redo.
 
+    ``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
     ``check_claims``: raises `Rejected` unless the agent may edit those files.
     ``check_removal``: the same, unless its command may remove the person's lines from them.
     ``after_redo``: is told of the changes that a redo has recorded.
@@ -46,7 +47,7 @@ class Undoing(NamedTuple):
         check: Callable[[Work], None] | None = None,
         accepts: Callable[[Outcome], bool] | None = None,
     ) -> Outcome:
-        """Not for the event loop. Raises: Rejected, SynapseError.
+        """Check and carry out an undo, and log it. Not for the event loop. Raises: Rejected, SynapseError.
 
         ``check``: sees the checkout as the undo will, and stops it by raising. ``accepts``: see `undo.undo`.
         """
@@ -67,7 +68,7 @@ class Undoing(NamedTuple):
         return outcome
 
     def redo(self, root: str, request: RedoRequest) -> Redone:
-        """Not for the event loop. Raises: Rejected, SynapseError."""
+        """Check and carry out a redo, and log it. Not for the event loop. Raises: Rejected, SynapseError."""
         here = self.checkout_at(root)
         with self._recording(here, "redo") as (recorder, _):
             standing = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)

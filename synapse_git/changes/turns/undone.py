@@ -24,13 +24,18 @@ from synapse_git.repo.git_objects import GitObjects
 
 
 class Extent(StrEnum):
+    """How much of a turn is undone, in the words that lists show."""
+
     NONE = ""
     PART = "partly undone"
     WHOLE = "undone"
 
 
 class UndoneTurns:
-    """A turn is undone in a file while that undo stands. Methods may raise `CheckoutError`."""
+    """Compares turns with the undos that stand.
+
+    A turn is undone in a file while that undo stands. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, store: Store, tree: WorkingTree, since: float) -> None:
         """``since``: when the oldest turn of interest began."""

@@ -73,10 +73,12 @@ class Offer(msgspec.Struct, frozen=True):
 
     @property
     def lines(self) -> str:
+        """Its range of lines, as shown to the user."""
         return str(self.first) if self.first == self.last else f"{self.first}-{self.last}"
 
     @property
     def place(self) -> str:
+        """Its path and lines, as shown to the user."""
         shown = repo_paths.show(self.path)
         return shown if self.whole else f"{shown}:{self.lines}"
 
@@ -96,8 +98,9 @@ class LineRange(NamedTuple):
 
 
 class Request(NamedTuple):
-    """``writer``: whose changes; ``actor``: the agent that asks, '' for the person; ``pathspecs``: empty for all.
+    """Says which changes to undo, and how.
 
+    ``writer``: whose changes; ``actor``: the agent that asks, '' for the person; ``pathspecs``: empty for all.
     ``last``, ``turn``, ``since``: only those of its last turn, of that turn, or of it and all later ones.
     ``force``: also where others have built on them, or no copy is kept. ``dry_run``: change nothing.
     ``only_sure``: leave the changes that are only probably the writer's. ``ignores_names``: `DOUBTS` tie nothing.
@@ -131,14 +134,17 @@ class Request(NamedTuple):
 
     @property
     def is_of_turns(self) -> bool:
+        """Does it name turns, instead of all of a writer's changes?"""
         return bool(self.last or self.turn or self.since or self.turns)
 
     @property
     def acting(self) -> Writer:
+        """The writer who runs the undo."""
         return Writer((self.actor,)) if self.actor else PERSON
 
     @property
     def undone_writer(self) -> Writer:
+        """The writer whose changes go."""
         return PERSON if self.writer == YOU else Writer((self.writer,))
 
     def selects(self, writer: Writer) -> bool:
@@ -159,8 +165,9 @@ class Request(NamedTuple):
 
 
 class Done(msgspec.Struct, frozen=True):
-    """``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
+    """A file that was undone, or would be.
 
+    ``result``: the file is gone, is as HEAD has it, still has changes, or is an ignored one that is back.
     ``kept``: `recover` can reverse it. ``writers``: whose changes it still has; None in a dry run.
     ``guessed``: some of what is undone is only probably the writer's. ``conflict_markers``: it has those again.
     ``committed``: a commit keeps what is undone. ``moved_to``: the name that a deleted file has again.
@@ -214,15 +221,19 @@ class Unstaged(msgspec.Struct, frozen=True):
 
 
 class Preview(NamedTuple):
-    """``patch``: from the files as they are. It leaves out ignored files, and those without a copy."""
+    """What a dry run would do.
+
+    ``patch``: from the files as they are. It leaves out ignored files, and those without a copy.
+    """
 
     done: list[Done]
     patch: bytes
 
 
 class Outcome(NamedTuple):
-    """``ignored``: the ignored files that the turns changed, and that stay as they are.
+    """The result of an undo or of its dry run.
 
+    ``ignored``: the ignored files that the turns changed, and that stay as they are.
     ``turns``: the numbers of the chosen ones. ``earlier_turn``: if those had nothing to undo, the last one before
     them that has; else 0. ``preview``: for a dry run, what it would do. ``done`` is empty then.
     ``refused``: nothing is undone, for the reasons in ``left``. ``id``: names this undo for `recover --undo`.

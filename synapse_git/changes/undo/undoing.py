@@ -35,8 +35,9 @@ def undo(
     require_yes: RequireYes | None = None,
     accepts: Callable[[Outcome], bool] | None = None,
 ) -> Outcome:
-    """All of it or, if there is an obstacle, nothing. Nobody else may use ``recorder`` meanwhile.
+    """Plan an undo and write it.
 
+    All of it or, if there is an obstacle, nothing. Nobody else may use ``recorder`` meanwhile.
     ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request.
     ``accepts``: is shown the dry run, which is the result unless it returns True. That saves planning twice.
     Raises: CheckoutError, UsageError.

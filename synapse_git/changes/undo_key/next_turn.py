@@ -24,7 +24,10 @@ class Halt(Enum):
 
 
 class NextTurn(NamedTuple):
-    """``passed``: the turns without changes between it and the next undone one or the end, newest first."""
+    """The turn that a bare `undo` means.
+
+    ``passed``: the turns without changes between it and the next undone one or the end, newest first.
+    """
 
     turn: Turn
     passed: Sequence[Turn] = ()

@@ -24,7 +24,7 @@ _FIXED = {
 
 
 def numbered(numbers: Sequence[int]) -> str:
-    """``turn 2``, ``turns 2 to 4`` or ``turns 2, 3 and 5``, for ascending numbers."""
+    """Name turns by number: ``turn 2``, ``turns 2 to 4`` or ``turns 2, 3 and 5``, for ascending numbers."""
     *others, last = numbers
     if not others:
         return f"turn {last}"
@@ -34,7 +34,10 @@ def numbered(numbers: Sequence[int]) -> str:
 
 
 def quoted(turn: Turn, writer: str = "") -> str:
-    """``turn 2 of claude-1 ("add a limit")``. ``writer``: a subagent, if only its part is meant."""
+    """Name a turn with its prompt:
+
+    ``turn 2 of claude-1 ("add a limit")``. ``writer``: a subagent, if only its part is meant.
+    """
     return all_quoted([turn], writer or turn.agent)
 
 

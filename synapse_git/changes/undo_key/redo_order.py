@@ -19,8 +19,9 @@ from synapse_git.history.storage.turns import Turn
 def needed_before(
     work: Work, undo: StandingUndo, later: Sequence[StandingUndo], paths: Collection[str]
 ) -> list[StandingUndo]:
-    """Those of ``later`` (newest first) after whose redo ``undo`` fits into these files. Empty if it never does.
+    """Find the undos that have to be reversed first.
 
+    Those of ``later`` (newest first) after whose redo ``undo`` fits into these files. Empty if it never does.
     Raises: CheckoutError.
     """
     versions = FileVersions(work.store, work.tree)

@@ -7,7 +7,10 @@ from typing import NamedTuple
 
 
 class RedoRequest(NamedTuple):
-    """``id``: of the undo. ``actor``: the agent that asks, '' for the person. ``pathspecs``: empty for all."""
+    """Says which undo to reverse.
+
+    ``id``: of the undo. ``actor``: the agent that asks, '' for the person. ``pathspecs``: empty for all.
+    """
 
     id: str
     actor: str = ""
@@ -17,13 +20,16 @@ class RedoRequest(NamedTuple):
 
 
 class Blocked(NamedTuple):
+    """A file that cannot come back, and the reason."""
+
     path: str
     why: str
 
 
 class Redone(NamedTuple):
-    """``paths``: the files that were written, or would be. If any is ``blocked``, there are none.
+    """The result of a redo or of its dry run.
 
+    ``paths``: the files that were written, or would be. If any is ``blocked``, there are none.
     ``first``: the id of a later undo of a blocked file, which has to be reversed first. ``patch``: for a dry run.
     ``unstaged``: those of ``paths`` that the undo took out of the index. A redo stages nothing.
     """

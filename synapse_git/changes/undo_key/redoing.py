@@ -43,7 +43,7 @@ class _Write(NamedTuple):
 def redo(
     recorder: Recorder, request: RedoRequest, cause_of: CauseOf, require_yes: RequireYes | None = None
 ) -> tuple[Redone, list[Change]]:
-    """Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
+    """Reverse one undo. Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
 
     ``cause_of``: for other writers' changes. ``require_yes``: for an agent's request. Raises: CheckoutError.
     """

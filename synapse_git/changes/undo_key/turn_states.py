@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from enum import Enum, auto
 
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.file_versions import FileVersions, Version
 from synapse_git.changes.turns.review import TurnReview, TurnSummary, entries_of
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
-from synapse_git.changes.undo.request import Request
+from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.work.checkout_work import Work, matches
 from synapse_git.history.storage import unrecorded_calls
 from synapse_git.history.storage.records import EntryKind
@@ -18,6 +18,8 @@ from synapse_git.history.storage.turns import Turn
 
 
 class State(Enum):
+    """Whether a turn has something to undo, or else why not."""
+
     # It has written files, and no undo has taken all of that. The changes may be gone in another way.
     CHANGES = auto()
     NO_CHANGES = auto()
@@ -33,15 +35,20 @@ class State(Enum):
 
 
 class TurnStates:
-    """Only the files of ``pathspecs`` count. Methods may raise `CheckoutError`."""
+    """Classifies turns for a bare `undo`. Only the files of ``pathspecs`` count. Methods may raise `CheckoutError`."""
 
-    def __init__(self, work: Work, pathspecs: Sequence[str] = ()) -> None:
+    def __init__(
+        self, work: Work, pathspecs: Sequence[str] = (), plan: Callable[[Request], Outcome] | None = None
+    ) -> None:
+        """``plan``: makes a dry run. Without it, no turn with changes `is_left_behind`."""
+        self._plan = plan
         self._work = work
         self._pathspecs = pathspecs
         self._review = TurnReview(work.store, work.tree)
         self._undone = UndoneTurns(work.store, work.tree, 0.0)
 
     def close(self) -> None:
+        """Release the readers of Git's objects."""
         self._review.close()
 
     def of(self, turn: Turn) -> State:
@@ -86,12 +93,13 @@ class TurnStates:
                 return False  # the turn went on
         if state is not State.CHANGES:
             return True
-        if self.rest_elsewhere(turn):
+        if self._plan is None or self.rest_elsewhere(turn):
             return False
-        from synapse_git.changes.undo import planning  # slow to load
-
-        # Its changes may be gone in another way, such as into the stash.
-        return planning.plan(self._work, Request(turn.agent, pathspecs=self._pathspecs, turn=turn.number)).is_empty
+        # Its changes may be gone, as into the stash. Or all that its undo has left is what the person chose to keep.
+        is_partly_undone = bool(self._undone.last_undone_at(turn))
+        request = Request(turn.agent, pathspecs=self._pathspecs, turn=turn.number, only_sure=is_partly_undone)
+        plan = self._plan(request)
+        return not (plan.left or (plan.preview or plan).done)
 
     def _summary(self, turn: Turn) -> TurnSummary:
         (summary,) = self._review.summaries([turn], lambda _, path: matches(path, self._pathspecs), counted=False)

@@ -94,7 +94,10 @@ def keeping_guesses(request: Request, attempt: Attempt) -> Way | None:
 
 
 def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> WaysOn:
-    """``outcome``: of ``request``, or of its dry run. Raises: what ``attempt`` does."""
+    """Find undos that would work where ``request`` has left changes.
+
+    ``outcome``: of ``request``, or of its dry run. Raises: what ``attempt`` does.
+    """
     request = _repeatable(request, outcome)
     ways, met = [], list(outcome.left)
     if not is_complete(outcome):

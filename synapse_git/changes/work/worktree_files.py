@@ -90,7 +90,10 @@ def delete(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot,
 
 
 def write(replacer: Replacer, tree: WorkingTree, path: str, standing: Snapshot, blob: Blob, model: Copy) -> None:
-    """``model``: the version whose permissions it gets, but for the executable bit. Raises: OSError."""
+    """Replace or create a file, with its directories.
+
+    ``model``: the version whose permissions it gets, but for the executable bit. Raises: OSError.
+    """
     full = tree.full(path)
     _make_parents(tree, path, model.private)
     if os.path.isdir(full) and not os.path.islink(full):

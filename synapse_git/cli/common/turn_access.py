@@ -26,7 +26,10 @@ turn_option = click.option(
 
 
 def check_choice(writer: str | None, given: Mapping[str, object]) -> None:
-    """``given``: the values of options that exclude each other and need an agent, by name. Raises: UsageError."""
+    """Reject options that choose turns in conflicting ways.
+
+    ``given``: the values of options that exclude each other and need an agent, by name. Raises: UsageError.
+    """
     names = [name for name, value in given.items() if value]
     if len(names) > 1:
         raise UsageError(f"{' and '.join(names)} cannot be combined. Give one of them")
@@ -123,9 +126,10 @@ def forget_hidden_prompts(context: Context, work: Work) -> None:
 
 
 def called(agent: str, number: int) -> str:
-    """``turn 2 of claude-1``."""
+    """Name a turn in a sentence: ``turn 2 of claude-1``."""
     return f"turn {number} of {texts.said(agent)}"
 
 
 def typed(command: str, agent: str, number: int) -> str:
+    """Format a command for one turn, ready to paste."""
     return f"synapse-git {command} {texts.shell(agent)} --turn {number}"

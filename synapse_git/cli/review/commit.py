@@ -20,7 +20,7 @@ from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.work import moves
 from synapse_git.changes.work.checkout_work import Work, by, names_of
 from synapse_git.cli.common import output, turn_access, work_access
-from synapse_git.cli.common.command import command, complete_files
+from synapse_git.cli.common.command import complete_files
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import handed_to_caller, own_writer, take_handed, writers_option
 from synapse_git.cli.review import commit_left_overs, commit_partners, commit_refusal
@@ -34,8 +34,8 @@ _ATTEMPTS = 3
 _SHOWN = 10
 
 
-@command()
-@click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
+@click.command(cls=work_access.WriterCommand)
+@click.argument("paths", nargs=-1, metavar="[TURN]... [-- PATH...]", shell_complete=complete_files)
 @click.option(
     "-m",
     "--message",
@@ -46,14 +46,7 @@ _SHOWN = 10
 )
 @click.option("-F", "--file", metavar="FILE", help="Take the message from FILE, or from standard input for -.")
 @writers_option
-@click.option(
-    "--turn",
-    "turns",
-    multiple=True,
-    metavar="N",
-    type=turn_access.NUMBER,
-    help="Only what the agent changed in turn N; see `turns`. Repeat it for several.",
-)
+@turn_access.turn_option
 @click.option(
     "--force",
     is_flag=True,
@@ -72,7 +65,7 @@ def commit(
     messages: tuple[str, ...],
     file: str | None,
     writers: tuple[str, ...],
-    turns: tuple[int, ...],
+    turn_words: tuple[str, ...],
     force: bool,
     no_corrections: bool,
     **flags: bool,
@@ -101,13 +94,15 @@ def commit(
     if context.agent_option:
         switches += ["--agent", context.agent_option]
     message = message_options(messages, file, context.directory)
-    call = CommitCall(writers, turns, message, switches, paths, context.directory_option)
+    call = CommitCall(writers, (), message, switches, paths, context.directory_option)
     committing.check_writable(context.checkout.git_dir, context.checkout.common_dir)
     with work_access.open_work(context) as here, interruptible():
+        call = _with_turns(context, here, call, turn_words)
+        writers, turns = tuple(call.writers), call.turns
         work = work_access.where_lines_are(context, here, writers, call.line)
         if work is not here:
             committing.check_writable(work.tree.git_dir, work.tree.common_dir)
-        pathspecs = work_access.pathspecs(context, work, paths)
+        pathspecs = work_access.pathspecs(context, work, call.paths)
         partners = [] if turns else commit_partners.agreed(context, work, writers, pathspecs)
         for writer in writers:
             is_joined = not turns and _is_joined(context, work, writer, writers, pathspecs)
@@ -141,6 +136,20 @@ def commit(
         work_access.mention_uncertain(context, work, names, pathspecs, by_name)
         work_access.mention_submodules(work, names, pathspecs, call.line)
         commit_left_overs.mention(context, work, (), call.without_message())
+
+
+def _with_turns(context: Context, work: Work, call: CommitCall, turn_words: Sequence[str]) -> CommitCall:
+    """Fill in the named turns, and their agent if the person has named none. Raises: UsageError."""
+    # The operands are read as after a writer, where a file called `3` wins over turn 3.
+    _, named, paths, _ = turn_access.split_operands(context, work, YOU, call.paths, turn_words)
+    if not named:
+        return call
+    call = call._replace(paths=paths)
+    names = call.writers or [own_writer(context, work)]
+    if not call.writers and names == [YOU]:
+        names = [turn_access.implied_agent(context, work, named, lambda other: call.of([other]).adding(*named.words))]
+        call = call._replace(writers=names)
+    return call._replace(turns=named.numbers or turn_access.numbers_of(work, _only_agent(names), named))
 
 
 def _switches(**flags: bool) -> list[str]:

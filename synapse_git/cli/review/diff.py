@@ -152,7 +152,7 @@ def _text(
 
 
 def summary(counts: Counts) -> str:
-    """``2 files, +5 -1``."""
+    """Format the size of a change: ``2 files, +5 -1``."""
     return f"{counts.files} file{'s' * (counts.files != 1)}, +{counts.added} -{counts.removed}"
 
 

@@ -73,6 +73,7 @@ def _show_turn(
 
 
 def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) -> OtherRepositories:
+    """Find the turn's other repositories, with the `diff` command for each."""
     words = ["diff", agent]
     if stat:
         words.append("--stat")
@@ -103,6 +104,7 @@ def _explain(context: Context, work: Work, agent: str, summary: TurnSummary, *, 
 
 
 def mention_left_out(context: Context, agent: str, summary: TurnSummary) -> None:
+    """Say which of the turn's changes its patch does not show, and why."""
     for part in summary.parts:
         for paths, why in (
             (part.not_kept, "the history has no copy, or it is too large"),

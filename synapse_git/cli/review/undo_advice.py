@@ -46,7 +46,10 @@ def manner_of(request: Request) -> list[str]:
 
 
 class UndoAdvice(NamedTuple):
-    """``asked``: the caller's request. The advice of a dry run is a dry run. Methods return lines to print."""
+    """Works out the commands to suggest after an undo or a refusal.
+
+    ``asked``: the caller's request. The advice of a dry run is a dry run. Methods return lines to print.
+    """
 
     context: Context
     work: Work
@@ -107,6 +110,7 @@ class UndoAdvice(NamedTuple):
         return [f"To list the turns: {listing}"]
 
     def command(self, request: Request) -> CommandLine:
+        """Build the command line that runs ``request``."""
         with_lines = {glob.escape(lines.path) for lines in request.lines}
         specs = [spec for spec in request.pathspecs if spec not in with_lines]
         for path, first, last in request.lines:

@@ -46,19 +46,20 @@ Row = TypeVar("Row")
 
 
 class UndoAnswer(NamedTuple):
-    """``document``: the outcome for ``--json``."""
+    """The hub's answer to an undo. ``document``: the outcome for ``--json``."""
 
     outcome: Outcome
     document: dict[str, Any]
 
 
 class UndoCall(NamedTuple):
-    """For the checkout of ``work``. Methods may raise `Refused` and `HubUnreachable`."""
+    """Sends undos and redos for the checkout of ``work``. Methods may raise `Refused` and `HubUnreachable`."""
 
     context: Context
     work: Work
 
     def run(self, request: Request) -> UndoAnswer:
+        """Have the hub carry out the request."""
         answer = self.post("/v2/undo", _body(request))
         document = {"writer": request.writer, "undone": answer["undone"], "left": answer["left"]}
         document |= {key: answer[key] for key in _OPTIONAL_KEYS if answer.get(key)}

@@ -12,6 +12,7 @@ from synapse_git.changes.undo_key.ways_on import Way, WaysOn
 from synapse_git.cli.common import confirmation, output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import undo_patch
+from synapse_git.cli.review.undo_advice import UndoAdvice
 from synapse_git.cli.review.undo_call import UndoCall
 from synapse_git.cli.review.undo_report import UndoReport, limited
 
@@ -25,6 +26,7 @@ class Declined(Exception):
 
 
 def may_ask(context: Context, request: Request) -> bool:
+    """Is a person at the terminal, with a command that will change files?"""
     if request.actor or request.dry_run or context.json:
         return False
     return confirmation.is_interactive()
@@ -232,12 +234,21 @@ def _about_guesses(call: UndoCall, request: Request, plan: Outcome) -> Request:
     guessed = ways_on.guessed_paths(plan)
     if request.force or not guessed:
         return request
-    output.message(f"About to undo {UndoReport(call.context, call.work, request, plan).subject}.")
+    report = UndoReport(call.context, call.work, request, plan)
+    output.message(f"About to undo {report.subject}.")
     for offer in plan.changes:
         if offer.path in guessed:
             undo_patch.show(offer, call.context.env)
     _mention_guesses(request, plan)
-    takes_all = _takes_all(can_keep=ways_on.keeping_guesses(request, call.plan) is not None)
+    can_keep = ways_on.keeping_guesses(request, call.plan) is not None
+    try:
+        takes_all = _takes_all(can_keep=can_keep)
+    except Declined as declined:
+        if can_keep or not report.turns:
+            raise
+        # Otherwise each further `undo` would only ask the same again.
+        way_on = UndoAdvice(call.context, call.work, request).for_previous_turn(report.turns[0])
+        raise Declined("\n".join([str(declined), *way_on])) from None
     _check_unchanged(call, request, plan)
     return request._replace(only_sure=not takes_all)
 

@@ -23,7 +23,7 @@ _RESULTS = {"deleted": "deleted", "clean": "restored to HEAD", "restored": "rest
 
 
 class UndoReport(NamedTuple):
-    """Methods return lines to print."""
+    """Describes the outcome of one undo. Methods return lines to print."""
 
     context: Context
     work: Work
@@ -31,7 +31,7 @@ class UndoReport(NamedTuple):
     outcome: Outcome
 
     def lines(self, advice: Sequence[str]) -> list[str]:
-        """All of it. ``advice``: about what was left."""
+        """Build the whole report. ``advice``: about what was left."""
         outcome = self.outcome
         if outcome.refused:
             report = [f"Cannot undo {self.subject}. Nothing was changed:", *self.places(outcome.left)]
@@ -50,6 +50,7 @@ class UndoReport(NamedTuple):
 
     @property
     def turns(self) -> list[Turn]:
+        """The chosen turns, oldest first."""
         return [turn for turn in turns.of(self.work.store, self.request.writer) if turn.number in self.outcome.turns]
 
     @property
@@ -78,6 +79,7 @@ class UndoReport(NamedTuple):
         return limited(list(dict.fromkeys(rows)))  # two files may have had one name
 
     def kept_versions(self) -> list[str]:
+        """Name the ignored files and staged versions that the undo has not taken."""
         report = []
         if self.outcome.ignored:
             report.append("Not undone, since others or later turns may also have written these ignored files:")
@@ -108,6 +110,7 @@ class UndoReport(NamedTuple):
         return ["Would leave:" if self.outcome.preview else "Not undone:", *self.places(untouched)]
 
     def why_nothing(self) -> list[str]:
+        """Explain why there was nothing to undo."""
         request = self.request
         if not self.outcome.turns:
             return [f"Nothing to undo: no uncommitted changes by {work_access.called(self.context, request.writer)}."]

@@ -26,7 +26,10 @@ from synapse_git.history.storage.turns import Turn
 
 
 def choose(context: Context, work: Work, request: Request, paths: Sequence[str]) -> NextTurn:
-    """``request``: has the caller's options, and a writer if one was named. Raises: Declined, UsageError."""
+    """Find the turn that a bare `undo` takes.
+
+    ``request``: has the caller's options, and a writer if one was named. Raises: Declined, UsageError.
+    """
     agent = request.writer or work_access.meant_session(context)
     recorded = turns.of(work.store, agent) if agent else turns.latest(work.store)[0]
     if request.writer and not recorded:
@@ -41,7 +44,7 @@ def choose(context: Context, work: Work, request: Request, paths: Sequence[str])
         request = request._replace(pathspecs=pathspecs, lines=ranges)
         recorded = _preferring_here(work, place_turns.find(work, recorded, pathspecs, ranges))
         names = place_turns.with_earlier_names(work, [*pathspecs, *(lines.path for lines in ranges)])
-    with closing(TurnStates(work, names)) as states:
+    with closing(TurnStates(work, names, UndoCall(context, work).plan)) as states:
         if agent or paths:
             steps = [*filter(None, [next_turn.among(work.store, states, recorded, request.actor, context.hub)])]
         else:

@@ -24,7 +24,7 @@ _MAX_NAMED_FILES = 3
 
 
 class Action(StrEnum):
-    """The values are stored."""
+    """The kind of an activity. The values are stored."""
 
     UNDO = "undo"
     RECOVERY = "recovery"
@@ -32,8 +32,9 @@ class Action(StrEnum):
 
 
 class Activity(msgspec.Struct, frozen=True):
-    """``actor``: '' for the person. ``files``: some of them, in words. ``at``: in Unix seconds.
+    """One undo, recovery or adoption.
 
+    ``actor``: '' for the person. ``files``: some of them, in words. ``at``: in Unix seconds.
     Of an undo, ``writer`` says whose changes it took out, and ``part`` which, such as ``turn 2``; '' for all.
     ``whole_turns``: the numbers of the turns of which it left nothing. Of an adoption, ``writer`` says whose the
     lines were, and ``to`` whose they are. A redo is a recovery with the ``writer`` and ``part`` of its undo.
@@ -64,7 +65,7 @@ def record(
     whole_turns: tuple[int, ...] = (),
     to: str = "",
 ) -> None:
-    """Best effort: the files have been changed already."""
+    """Store an activity. Best effort: the files have been changed already."""
     files = texts.few([*map(repo_paths.show, sorted(paths))], _MAX_NAMED_FILES)
     activity = Activity(FORMAT, action, time.time(), actor, files, writer, part, whole_turns, to)
     with suppress(HistoryError):
@@ -72,7 +73,7 @@ def record(
 
 
 def read(store: Store) -> list[Activity]:
-    """Those of a newer format are left out. Raises: HistoryError."""
+    """Load all activities. Those of a newer format are left out. Raises: HistoryError."""
     activities = []
     for raw in store.facts(_KIND).values():
         with suppress(msgspec.DecodeError):

@@ -164,6 +164,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def kind(self) -> EntryKind:
+        """What the entry records."""
         if self.undone:
             return EntryKind.UNDO
         if self.late:

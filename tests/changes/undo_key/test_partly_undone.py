@@ -75,6 +75,7 @@ def test_it_passes_a_stop_once_an_older_turn_was_undone_by_number(talk, step):
 def test_enter_changes_nothing_and_k_keeps_what_may_be_your_save(box, talk):
     box.write("generate.py", "open('edam'[::-1], 'w').write('edam'[::-1].upper())\n")  # it names no file
     talk.by_hand("git add . && git commit -qm generator")
+    talk.turn("oldest", ("sub/b", "line 2", "OLDEST"))
     talk.turn("old", OLD)
     talk.turn("new", ("a", "line 9", "NEW"), "python3 generate.py")
     for words in (["undo"], ["undo", "--last"]):
@@ -83,5 +84,8 @@ def test_enter_changes_nothing_and_k_keeps_what_may_be_your_save(box, talk):
     talk.answering("k", "undo")
     assert talk.changed() == ["OLD"] and talk.changed("made") == ["MADE"]
     assert "(partly undone)" in talk.press("turns")
-    talk.answering("y", "undo")
-    assert talk.changed() == ["OLD"] and not (talk.root / "made").exists()
+    talk.follow(talk.answering("", "undo").replace("\r", ""))
+    talk.press("undo")
+    assert talk.changed() == talk.changed("sub/b") == [] and talk.changed("made") == ["MADE"]
+    talk.answering("y", "undo", "3")
+    assert not (talk.root / "made").exists()

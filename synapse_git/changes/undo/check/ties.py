@@ -30,7 +30,7 @@ _SHOWN_LINES = 6
 
 
 class Ties:
-    """For one draft. Methods may raise `CheckoutError`."""
+    """Finds the changes that depend on one draft of an undo. Methods may raise `CheckoutError`."""
 
     def __init__(self, work: Work, choice: Choice, draft: Draft) -> None:
         self._work = work
@@ -57,6 +57,7 @@ class Ties:
         return [*cuts, *self._bystanders_by_owners()]
 
     def conflicts(self, cuts: Sequence[Cut]) -> list[Left]:
+        """List each dependent change, with the writers or turns that made it."""
         by_path = {cut.path: cut for cut in cuts}
         conflicts = []
         for tie in divide(self._work, cuts):

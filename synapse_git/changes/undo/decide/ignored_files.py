@@ -52,7 +52,7 @@ def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[
 
 
 def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft: Draft) -> Draft:
-    """``draft`` with these files. One goes back to how it was before the turns, unless it was written since.
+    """Add the overwritten ignored files to ``draft``. Each goes back, unless it was written since.
 
     Raises: CheckoutError.
     """

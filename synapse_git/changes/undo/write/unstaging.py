@@ -29,8 +29,9 @@ from synapse_git.repo.git_objects import TreeEntry
 
 
 class Unstaging:
-    """The caller holds `index.locked`. Methods may raise `CheckoutError` and `OSError`.
+    """Updates the index for one undo.
 
+    The caller holds `index.locked`. Methods may raise `CheckoutError` and `OSError`.
     ``files``, ``staged``: the files and their index entries before the undo.
     ``kept_at``: by path, the time of the copy of a staged version that was in no file.
     """
@@ -49,8 +50,9 @@ class Unstaging:
         self._whole: set[str] = set()
 
     def begin(self, steps: Sequence[Step], targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
-        """Call it before the files change. After a kill, a second undo finds only what the files still have.
+        """Unstage the changes that are about to go.
 
+        Call it before the files change. After a kill, a second undo finds only what the files still have.
         ``targets``: by path, what each step writes, in the worktree's form.
         """
         if not steps:

@@ -24,7 +24,7 @@ from synapse_git.history.storage.replacing import Replacer, Snapshot
 
 
 class Written(NamedTuple):
-    """``id``: names the undo. ``failures``: the files that could not be written."""
+    """What an undo has written. ``id``: names the undo. ``failures``: the files that could not be written."""
 
     id: str
     paths: set[str]
@@ -34,7 +34,10 @@ class Written(NamedTuple):
 
 
 def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, cause_of: CauseOf) -> Written:
-    """The caller holds `index.locked`. Raises: CheckoutError, OSError."""
+    """Write the planned files and the index, and record that.
+
+    The caller holds `index.locked`. Raises: CheckoutError, OSError.
+    """
     choice, request = plan.choice, plan.choice.request
     undo_id = os.urandom(4).hex()
     copies, targets, causes, exact = {}, {}, {}, {}
