@@ -56,12 +56,12 @@ class _Conversation:
         model.may_finish.clear()
         self._begin_turn("Third wish")
         told = "".join(model.prompts[next_request : next_request + 1])
-        requests = model.requests
+        requests = len(model.prompts)
         terminal.type("undo", self._program.chat.queues)
         terminal.type("", "End")  # by now the word is in the queue
         model.may_finish.set()
         is_handled = terminal.reaches(
-            lambda: model.requests > requests or self._number() != 2 or "queued" in terminal.text()
+            lambda: len(model.prompts) > requests or self._number() != 2 or "was not run" in terminal.text()
         )
         terminal.reaches(self._is_idle)
         return {

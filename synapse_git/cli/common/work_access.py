@@ -12,6 +12,7 @@ from typing import Any
 import click
 
 from synapse_git.agents import agent_names, later_sessions
+from synapse_git.agents.programs import program_of
 from synapse_git.base import read_access, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
 from synapse_git.changes.turns import whereabouts
@@ -143,7 +144,14 @@ def meant_session(context: Context) -> str:
 
     '' in a terminal of the person's own.
     """
-    return context.prompted_in or acting_agent(context) or agent_names.session_around(context.env)
+    if agent := context.prompted_in or acting_agent(context):
+        return agent
+    around = agent_names.session_around(context.env)
+    program = program_of(around)
+    if program is None:
+        return ""
+    # One process of Codex serves several sessions, so the shell's variables come first.
+    return agent_names.of_session(program.name, "", "", context.env, "") or around
 
 
 def may_act_for(context: Context, work: Work, writer: str) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from synapse_git.base import texts
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.undo_key import reasons, ways_on
 from synapse_git.cli.common import output
@@ -20,14 +19,9 @@ def require_no_question(call: UndoCall, request: Request) -> None:
     heading = f"Nothing was changed: {report.subject} needs your decision."
     if not ways_on.is_complete(plan):
         raise Declined("\n".join([heading, *report.places(plan.left), *advice.after(plan)]))
-    guessed = [file.path for file in (plan.preview or plan).done if file.guessed]
-    if guessed:
-        raise Declined(
-            f"{heading}\n"
-            f"{output.listed(guessed)} changed while a command of {texts.said(request.writer)} ran. "
-            "If you saved there at that moment, some of it may be yours.\n"
-            f"To undo all of it: {advice.command(request)}"
-        )
+    if guessed := ways_on.guessed_paths(plan):
+        why = reasons.about_guesses(guessed, request.writer)
+        raise Declined(f"{heading}\n{why}\nTo undo all of it: {advice.command(request)}")
 
 
 def mention_commands(call: UndoCall, request: Request, outcome: Outcome) -> None:

@@ -179,7 +179,7 @@ class AgentHooks:
             answer = _Answer(self._tell_news(run, dialect, event_name))
         if for_person and dialect.shown:
             answer.members[dialect.shown] = for_person
-        if lesson := self._keys.lesson(run, dialect):
+        if lesson := self._keys.follow_turn_end(run, dialect):
             member = dialect.shown or "lesson"  # our extension for Pi shows only this
             answer.members[member] = f"{lesson}\n{answer.members.get(member, '')}".rstrip()
         return answer

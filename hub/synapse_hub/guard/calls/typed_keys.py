@@ -8,6 +8,8 @@ from contextlib import closing, suppress
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.prompt_keys import KeyOrder, PromptBlock
+from synapse_git.base import processes
+from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review
 from synapse_git.changes.undo_key import next_turn, standing_undos
@@ -29,6 +31,9 @@ _TAUGHT = "undo key"
 _NOT_FOR_MODEL = "synapse-git: The prompts above that a hook stopped were commands for it. Do not act on them."
 _RECORDING_WAIT_S = 3.0
 _POLL_S = 0.05
+# A queued prompt arrives up to 0.4 s after the turn's end. A person who has seen that end needs longer.
+_QUEUE_DELAY_S = 1.0
+_MAX_SESSIONS = 1000
 
 
 class TypedKeys:
@@ -38,6 +43,7 @@ class TypedKeys:
         self._guard = guard
         self._sessions = sessions
         self._env = guard.sessions.env
+        self._idle_since: dict[str, float] = {}
 
     def answer(self, run: HookRun, dialect: Dialect) -> str:
         """The answer to the hook of a prompt that is ours; '' if the model gets it. Raises: CheckoutError."""
@@ -46,6 +52,9 @@ class TypedKeys:
             return ""
         if self._is_working(run.agent):
             return ""
+        if self._seems_queued(run, dialect):
+            self._idle_since[run.agent] = time.monotonic()  # the queue may hold another
+            return self._put_off(run, dialect, block, "it seems to have been typed before the turn ended")
         if not _await_recording(self._store(run.home)):
             return self._put_off(run, dialect, block, "the latest changes are still being recorded")
         if self._is_for_model(arguments, run.agent, run.home):
@@ -59,12 +68,20 @@ class TypedKeys:
             with suppress(CheckoutError):  # the call has passed its check
                 turns.note_command(self._store(run.home), run.agent)
 
-    def lesson(self, run: HookRun, dialect: Dialect) -> str:
-        """The line that ends a session's first editing turn; '' at any other hook."""
-        event, notices = run.event, self._guard.sessions.notices
-        if event.moment is not Moment.TURN_END or event.subagent or event.error or not dialect.prompt_block:
+    def follow_turn_end(self, run: HookRun, dialect: Dialect) -> str:
+        """Note when a turn ends. Returns the line that teaches the word, after a session's first edits; else ''."""
+        if run.event.moment is not Moment.TURN_END or run.event.subagent or not dialect.prompt_block:
             return ""
+        lesson = self._lesson(run, dialect)
+        self._idle_since[run.agent] = time.monotonic()
+        trim(self._idle_since, _MAX_SESSIONS)
+        return lesson
+
+    def _lesson(self, run: HookRun, dialect: Dialect) -> str:
+        notices = self._guard.sessions.notices
         if not run.home or not settings.KEYS.is_on(run.home.settings) or notices.has_told(run.agent, _TAUGHT):
+            return ""
+        if run.event.error:  # the answer to that hook is not shown
             return ""
         with suppress(CheckoutError):
             if self._is_attended(run, dialect) and _has_edited(self._store(run.home), run.agent):
@@ -87,10 +104,20 @@ class TypedKeys:
             task = agent_tasks.of(self._env, agent)
         return task is not None and task.working
 
+    def _seems_queued(self, run: HookRun, dialect: Dialect) -> bool:
+        """Only the timing tells. A script may well send the word at once."""
+        if not dialect.hides_queue or run.agent not in self._idle_since:
+            return False
+        idle_s = time.monotonic() - self._idle_since[run.agent]
+        return idle_s < _QUEUE_DELAY_S and self._is_attended(run, dialect)
+
     def _is_attended(self, run: HookRun, dialect: Dialect) -> bool:
         if run.attended or not dialect.headless_arguments:
             return run.attended
-        return terminals.shows_chat(self._guard.sessions.pid_of(run.agent), dialect)
+        pid = self._guard.sessions.pid_of(run.agent)
+        if pid and dialect.chat_server and dialect.chat_server in processes.command_line(pid):
+            return True
+        return terminals.shows_chat(pid, dialect)
 
     def _is_for_model(self, arguments: Sequence[str], agent: str, home: Checkout) -> bool:
         """May a bare word mean something that only the model can do, such as closing a ticket or trying again?"""

@@ -5,13 +5,13 @@ It is also told if the undo is reversed.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from synapse_git.base import texts
 from synapse_git.changes.undo.request import Offer, Outcome, Request
 from synapse_git.changes.undo_key import reasons
 from synapse_git.history.lines.writers import YOU, names
-from synapse_git.history.recording.recorder import Change
+from synapse_git.history.recording.recorder import Change, Recorder
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo.checkout import Checkout
@@ -28,13 +28,15 @@ _QUOTED_CHARACTERS = 80
 
 
 class AfterUndo:
+    """Brings an agent's notices and claims in line with an undo or its reversal."""
+
     def __init__(self, sessions: Sessions, work: WorkOwners, claim_ends: ClaimEnds) -> None:
         self._sessions = sessions
         self._work = work
         self._claim_ends = claim_ends
 
     def follow(self, here: Checkout, request: Request, outcome: Outcome, began: float) -> None:
-        """``began``: the Unix time before the undo. Raises: CheckoutError."""
+        """Tell the agent, and end its claims. ``began``: the Unix time before the undo. Raises: CheckoutError."""
         undone = [file.path for file in outcome.done]
         if not undone or request.writer == YOU:
             return
@@ -112,12 +114,29 @@ def poll_reversals(sessions: Sessions, work: WorkOwners, agent: str, here: Check
     for key in notices.told_keys(agent, prefix)[-_MAX_POLLED_FILES:]:
         recorder, path = work.checkout(here).recorder, key.removeprefix(prefix)
         for stored in recorder.store.latest_entries_of(recorder.id, path, 1):
-            if is_recovery(stored.entry) and not stored.entry.writer.may_be(agent):
+            is_known = notices.has_told(agent, _recovery_key(here.root, stored.id))
+            if is_recovery(stored.entry) and not stored.entry.writer.may_be(agent) and not is_known:
                 paths.append(path)
     if paths:
         notices.post(agent, UndoReversed(here.root, agent, tuple(paths)))
         notices.forget_key(agent, *(prefix + path for path in paths))
 
 
+def keys_for_next_reversal(recorder: Recorder, root: str, paths: Iterable[str]) -> list[str]:
+    """The keys of an agent that knows of a standing undo in these files, and of each reversal so far."""
+    keys = []
+    for path in paths:
+        keys.append(undo_key(root, path))
+        for stored in recorder.store.latest_entries_of(recorder.id, path, 1):
+            if is_recovery(stored.entry):
+                keys.append(_recovery_key(root, stored.id))
+    return keys
+
+
+def _recovery_key(root: str, entry_id: int) -> str:
+    return f"recovery {entry_id} {root}"
+
+
 def is_recovery(entry: Entry) -> bool:
+    """Has `redo` or `recover` made this change?"""
     return entry.restored and not entry.undone

@@ -193,6 +193,10 @@ class Dialect:
     prompt_block: ClassVar[PromptBlock | None] = None
     # Does a blocked prompt stay in the conversation, where the model reads it with the next one?
     keeps_blocked_prompts: ClassVar[bool] = False
+    # Does the hook of a queued prompt run only after the turn, as if it had just been typed?
+    hides_queue: ClassVar[bool] = False
+    # The argument of the server that runs its hooks for chats in terminals and editors, if it has one.
+    chat_server: ClassVar[str] = ""
     # Can a command run in another directory than the one that its hooks are told?
     hides_directory: ClassVar[bool] = False
     # Are the hooks of a subagent in a worktree told the session's directory?

@@ -22,6 +22,8 @@ class Codex(ClaudeShaped):
 
     program = PROGRAM
     prompt_block = PromptBlock({"decision": "block"}, "reason")
+    hides_queue = True
+    chat_server = "app-server"
     headless_arguments = ("exec", "e", "review")
     moments: ClassVar[Mapping[str, Moment]] = {
         "PreToolUse": Moment.BEFORE,

@@ -20,6 +20,7 @@ _CANCELLED = "Command cancelled by user."
 class Gemini(Dialect):
     program = PROGRAM
     prompt_block = PromptBlock({"decision": "block"}, "reason")
+    hides_queue = True
     headless_arguments = ("-p", "--prompt", "--experimental-acp")
     shown = "systemMessage"
     moments: ClassVar[Mapping[str, Moment]] = {

@@ -25,6 +25,7 @@ _TRANSCRIPT = re.compile(r"/projects/[^/]+/chats/[^/]+\.jsonl$")
 class Qwen(ClaudeShaped):
     program = PROGRAM
     prompt_block = PromptBlock({"decision": "block"}, "reason")
+    hides_queue = True
     edits: ClassVar[Mapping[str, str]] = {
         "edit": "file_path",
         "write_file": "file_path",

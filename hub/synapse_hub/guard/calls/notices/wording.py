@@ -7,8 +7,14 @@ from collections.abc import Sequence
 from typing import assert_never
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.changes.turns import undo_reversals
+from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.undo_key import reasons, standing_undos
 from synapse_git.history.recording.by_git import committed_lines
 from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.records import EntryKind
+from synapse_git.history.storage.store import Stored
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.notices import commit_loss_reports, line_notices, loss_wording
@@ -41,7 +47,7 @@ def _in_checkout(guard: Guard, here: Checkout, notice: kinds.InCheckout) -> Word
         case kinds.Undone():
             return _undone(guard, here, notice)
         case kinds.UndoReversed():
-            text = _undo_reversed(guard, here, notice)
+            return _undo_reversed(guard, here, notice)
         case kinds.Adopted():
             text = _adopted(guard, here, notice)
         case kinds.SplitOff():
@@ -85,24 +91,41 @@ def _undone(guard: Guard, here: Checkout, notice: kinds.Undone) -> Worded:
     )
     if notice.committed:
         text += " Your commits stay as they are, and the undo is not committed."
-    return Worded(text, [kinds.undo_key(notice.root, path) for path in paths])
+    return Worded(text, after_undo.keys_for_next_reversal(recorder, notice.root, paths))
 
 
 def _is_recovered(recorder: Recorder, path: str, *, after: int) -> bool:
+    """Was the file's last undo up to the entry ``after`` reversed? A later `redo` may be that of another undo."""
+    later: list[Stored] = []
     for stored in recorder.store.entries_of(recorder.id, path):
-        if stored.id <= after:
-            break
-        if after_undo.is_recovery(stored.entry):
-            return True
-    return False
+        if stored.id > after:
+            later.insert(0, stored)
+        elif not any(after_undo.is_recovery(change.entry) for change in later):
+            return False
+        elif stored.entry.kind is EntryKind.UNDO:
+            versions = FileVersions(recorder.store, recorder.tree)
+            return stored.id in undo_reversals.reversals(versions, [stored, *later])
+    return bool(later)
 
 
-def _undo_reversed(guard: Guard, here: Checkout, notice: kinds.UndoReversed) -> str:
+def _undo_reversed(guard: Guard, here: Checkout, notice: kinds.UndoReversed) -> Worded:
     paths = _with_lines_of(guard, here, notice.owner, notice.paths)
     if not paths:
-        return ""
+        return Worded("")
+    recorder = guard.work.checkout(here).recorder
+    numbers: set[int] = set()
+    keys: list[str] = []
+    for undo in standing_undos.find(recorder.store, recorder.id):
+        still_undone = set(undo.paths).intersection(paths)
+        if undo.writer == notice.owner and still_undone:
+            numbers |= undo.touched_turns
+            keys += after_undo.keys_for_next_reversal(recorder, notice.root, still_undone)
     files = texts.few(_shown(paths), _MAX_UNDONE_FILES)
-    return f"synapse-git: The undo was reversed: your changes in {files} are back."
+    named = [turn for turn in turns.of(recorder.store, notice.owner) if turn.number in numbers]
+    if not named:
+        return Worded(f"synapse-git: The undo was reversed: your changes in {files} are back.", keys)
+    rest = reasons.all_quoted(named, notice.owner)
+    return Worded(f"synapse-git: One undo was reversed in {files}, but the undo of {rest} still stands there.", keys)
 
 
 def _adopted(guard: Guard, here: Checkout, notice: kinds.Adopted) -> str:
