@@ -61,7 +61,7 @@ def said(answer: httpx.Response) -> Any:
     document = answer.json()
     told = {name: value for name, value in document.items() if name not in VOLATILE}
     for one in told.get("conflicts", ()):
-        one.update(dict.fromkeys(("namespace", "lease_expires_at")))
+        one.update(dict.fromkeys(("namespace", "lease_expires_at", "epoch")))
     return answer.status_code, told
 
 
