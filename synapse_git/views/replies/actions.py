@@ -10,11 +10,21 @@ from msgspec import Struct
 from synapse_git.views.replies.review import Diff
 
 
-class ActionReply(Struct, frozen=True):
-    """Nothing was changed unless ``result`` is ``done``. ``redo``: the id of the undo that was made.
+class OtherAnswer(Struct, frozen=True):
+    """A further button of a question, for a smaller undo. ``preview`` and ``yes`` are as in `ActionReply`."""
 
+    label: str
+    preview: Diff
+    yes: str
+
+
+class ActionReply(Struct, frozen=True):
+    """What came of an action. Nothing was changed unless ``result`` is ``done``.
+
+    ``redo``: the id of the undo that was made.
     ``stakes``: the lines in the way, as place and text. ``commands``: to copy, each with a label.
     ``preview``: what a yes to ``question`` would do. ``yes``: repeating the action with it gives that answer.
+    ``needs_reading``: only the person can tell whether the last answer's patch is right, so that is shown unfolded.
     """
 
     result: Literal["done", "question", "refused", "stale"]
@@ -26,3 +36,5 @@ class ActionReply(Struct, frozen=True):
     question: str = ""
     preview: Diff | None = None
     yes: str = ""
+    others: Sequence[OtherAnswer] = ()
+    needs_reading: bool = False

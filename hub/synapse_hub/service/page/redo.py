@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.undo_key import reasons, standing_undos
@@ -14,14 +15,15 @@ from synapse_hub.service.undoing import Undoing
 
 
 def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:
-    """Only the undos of ``repository`` are found. Not for the event loop. Raises: Rejected, SynapseError."""
+    """Reverse an undo of ``repository``. Not for the event loop. Raises: Rejected, SynapseError."""
     with review.history_of(os.environ, repository) as store:
         undos = {undo.id: undo for undo in standing_undos.find(store)} if store else {}
     if undo_id not in undos:
         return ActionReply("stale", "Nothing to redo", ["That undo is reversed already, or is not in this repository."])
     redone = undoing.redo(undos[undo_id].root, RedoRequest(undo_id))
     if not redone.blocked:
-        return ActionReply("done", "The changes are back", [wording.files(redone.paths)])
+        commands = _staging_again(undos[undo_id].root, redone.unstaged)
+        return ActionReply("done", "The changes are back", [wording.files(redone.paths)], commands=commands)
     details = [f"{repo_paths.show(file.path)}: {texts.said(file.why, most=None)}." for file in redone.blocked]
     commands = []
     if later := undos.get(redone.first):
@@ -30,3 +32,10 @@ def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:
             label = f"First redo the later undo in {reasons.numbered(later.turns)}, with its button or with:"
         commands.append((label, f"synapse-git -C {texts.shell(later.root)} redo {later.id}"))
     return ActionReply("refused", "Cannot redo this", [*details, "Nothing was changed."], commands=commands)
+
+
+def _staging_again(root: str, unstaged: Sequence[str]) -> list[tuple[str, str]]:
+    if not unstaged:
+        return []
+    words = ["git", "-C", root, "--literal-pathspecs", "add", "--", *unstaged]
+    return [("To stage them again:", " ".join(map(texts.shell, words)))]

@@ -1,4 +1,4 @@
-"""Undo what was clicked, or ask what the command would ask on a terminal. Nothing is forced."""
+"""Undo what was clicked, or ask what the command would ask on a terminal."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
 from synapse_git.views import review, shown_changes
-from synapse_git.views.replies.actions import ActionReply
+from synapse_git.views.replies.actions import ActionReply, OtherAnswer
+from synapse_git.views.replies.review import Diff
 from synapse_hub.service.page import targets, wording
 from synapse_hub.service.page.targets import Click, Stale, UndoTarget
 from synapse_hub.service.undoing import Undoing
@@ -30,7 +31,7 @@ _STALE = ActionReply(
 
 
 def run(undoing: Undoing, click: Click) -> ActionReply:
-    """Not for the event loop. Raises: Rejected, SynapseError."""
+    """Undo what was clicked, or return a question or a refusal. Not for the event loop. Raises: Rejected, SynapseError."""
     try:
         return _run(undoing, click)
     except Stale:
@@ -47,11 +48,15 @@ def _run(undoing: Undoing, click: Click) -> ActionReply:
             raise CheckoutError("the edit history has gone. To see why: synapse-git doctor")
         if outcome.done:
             return wording.result(work, target, target.request, outcome)
-        reply, way = _hindrance(work, target, outcome, attempt)
-        if way is None:
+        reply, ways = _hindrance(work, target, outcome, attempt)
+        if not ways:
             return reply
+        reply, ways = _with_guesses(reply, ways, attempt)
         if not click.yes:
-            return _as_question(reply, way, target.root)
+            return _as_question(reply, ways, target.root)
+        way = next((offered for offered in ways if _token(offered) == click.yes), None)
+        if way is None:
+            raise Stale
         outcome = undo_if_unchanged(way.request, accepts=lambda plan: _token(way._replace(plan=plan)) == click.yes)
         if outcome.preview:  # the yes was for something else
             raise Stale
@@ -65,23 +70,41 @@ def _would_work(plan: Outcome) -> bool:
 def _needs_no_question(target: UndoTarget, plan: Outcome) -> bool:
     takes_persons_files = target.request.writer == YOU and target.hunk is None
     takes_other_hunks = any(map(target.is_exceeded_by, plan.changes))
-    return _would_work(plan) and not takes_persons_files and not takes_other_hunks
+    may_take_a_save = bool(ways_on.guessed_paths(plan)) and target.hunk is None
+    return _would_work(plan) and not (takes_persons_files or takes_other_hunks or may_take_a_save)
 
 
-def _hindrance(work: Work, target: UndoTarget, plan: Outcome, attempt: Attempt) -> tuple[ActionReply, Way | None]:
-    """Why the click was not enough, and the undo to ask about, if any."""
+def _hindrance(work: Work, target: UndoTarget, plan: Outcome, attempt: Attempt) -> tuple[ActionReply, list[Way]]:
+    """Why the click was not enough, and the undos to offer. A plain yes means the first."""
     request = target.request
     if _would_work(plan) and target.hunk:
-        return wording.tied_changes(plan), Way(request, "Undo them together?", "", plan)
+        return wording.tied_changes(plan), [Way(request, "Undo them together?", "", plan)]
+    if _would_work(plan) and request.writer == YOU:
+        return ActionReply("refused", "No agent made these changes"), [Way(request, "Undo your own changes?", "", plan)]
     if _would_work(plan):
-        return ActionReply("refused", "No agent made these changes"), Way(request, "Undo your own changes?", "", plan)
+        return ActionReply("refused", "Some of this may be yours"), [Way(request, "Undo all of it?", "", plan)]
     if plan.left or not request.turn:
         found = ways_on.find(work, request, plan, attempt)
-        return wording.refusal(work, target, plan, found), wording.way_to_ask(found)
+        ways = [way for way in (wording.way_to_ask(found), found.alone) if way]
+        return wording.refusal(work, target, plan, found), ways
     turn = turn_review.find(work.store, request.writer, request.turn)
     why = absence.explain(work, turn, request.pathspecs)
     reply = ActionReply("refused", "Nothing to undo", [f"As for {reasons.quoted(turn)}, {why}."])
-    return reply, _turn_before(work, target, turn, attempt)
+    if earlier := _turn_before(work, target, turn, attempt):
+        return reply, [earlier]
+    return reply, []
+
+
+def _with_guesses(reply: ActionReply, ways: list[Way], attempt: Attempt) -> tuple[ActionReply, list[Way]]:
+    """If a yes would take files that the person may have saved, say so, and offer to keep them."""
+    first, *others = ways
+    guessed = ways_on.guessed_paths(first.plan)
+    if not guessed:
+        return reply, ways
+    reply = replace(reply, details=[*reply.details, reasons.about_guesses(guessed, first.request.writer)])
+    if not first.request.force and (keeping := ways_on.keeping_guesses(first.request, attempt)):
+        return reply, [first, keeping, *others]
+    return reply, ways
 
 
 def _turn_before(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -> Way | None:
@@ -110,6 +133,18 @@ def _token(way: Way) -> str:
     return hashlib.sha256(ascii((way.question, ways_on.changed_paths(way.plan))).encode() + _patch(way)).hexdigest()
 
 
-def _as_question(reply: ActionReply, way: Way, root: str) -> ActionReply:
-    preview = shown_changes.with_files(review.Patches({root: _patch(way)}).as_diff(), root)
-    return replace(reply, result="question", question=way.question, preview=preview, yes=_token(way))
+def _preview(way: Way, root: str) -> Diff:
+    return shown_changes.with_files(review.Patches({root: _patch(way)}).as_diff(), root)
+
+
+def _as_question(reply: ActionReply, ways: list[Way], root: str) -> ActionReply:
+    first, *others = ways
+    return replace(
+        reply,
+        result="question",
+        question=first.question,
+        preview=_preview(first, root),
+        yes=_token(first),
+        others=[OtherAnswer(way.question.removesuffix("?"), _preview(way, root), _token(way)) for way in others],
+        needs_reading=ways[-1].request.force,
+    )

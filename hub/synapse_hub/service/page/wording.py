@@ -30,6 +30,8 @@ def result(work: Work, target: UndoTarget, request: Request, outcome: Outcome) -
             f"Undid the changes in {files(ways_on.changed_paths(outcome))}",
             [f"They were a part of {what}."],
         )
+    elif request.only_sure:
+        text, details = f"Undid a part of {what}", [files(ways_on.changed_paths(outcome))]
     else:
         text, details = f"Undid {what}", [files(ways_on.changed_paths(outcome))]
     return ActionReply("done", text, [*details, *_remarks(target, request, outcome)], redo=outcome.id)
@@ -49,7 +51,9 @@ def refusal(work: Work, target: UndoTarget, plan: Outcome, found: WaysOn) -> Act
         words = ["comment", "--to", request.writer, f"./{first.path}:{first.line}", found.comment]
         commands.append(("Or ask the agent to take it out:", _command(target, *words)))
     details = _reasons(request, plan)
-    if way_to_ask(found):
+    if found.alone:
+        details.append("The changes may only be neighbours. Check the patch before you undo this turn alone.")
+    if way_to_ask(found) or found.alone:
         return ActionReply("refused", what[0].upper() + what[1:], details, stakes=stakes, commands=commands)
     details.append("Nothing was changed. You can take it out in your editor.")
     details += [f"{way.advice}." for way in found.ways]
@@ -89,6 +93,7 @@ def _remarks(target: UndoTarget, request: Request, outcome: Outcome) -> list[str
         remarks.append(f"To undo that too: {_command(target, *words)}")
     if ignored := [file.path for file in outcome.ignored]:
         remarks.append(f"Not undone, since Git ignores it and others may have written it too: {files(ignored)}.")
+    remarks += reasons.about_new_ignored(outcome)
     if unstaged := [file.path for file in outcome.unstaged]:
         remarks.append(f"The index had other lines of {files(unstaged)}. synapse-git recover has that version.")
     if any(file.committed for file in outcome.done):

@@ -1,5 +1,6 @@
 // Undo, Redo and Seen: send the action, put the hub's question, and say what happened.
 
+import { drawCommand } from "./commands.js";
 import { ask } from "./dialog.js";
 import { button, find, make } from "./dom.js";
 import { loadedDiff, loadedTurns, post } from "./hub.js";
@@ -33,7 +34,8 @@ async function act(action, body) {
 	state.add("busy");
 	try {
 		let reply = await post(action, body);
-		while (reply.result === "question" && await ask(reply)) reply = await post(action, { ...body, yes: reply.yes });
+		const yes = reply.result === "question" && await ask(reply);
+		if (yes) reply = await post(action, { ...body, yes });
 		if (reply.result === "refused") await ask(reply);
 		await loadedDiff.reload({ colours: "no" }); // they take longer than the diff, and follow
 		if (reply.result === "done" || reply.result === "stale") showResult(reply);
@@ -48,8 +50,9 @@ async function act(action, body) {
 function showResult(reply) {
 	resultAt = now();
 	const lines = reply.details.map((detail) => make("p", {}, detail));
+	const commands = reply.commands.length > 0 && make("div", { class: "commands" }, reply.commands.map(drawCommand));
 	find("result").replaceChildren(make("div", { class: reply.result },
-		make("div", {}, make("b", {}, reply.text), lines),
+		make("div", {}, make("b", {}, reply.text), lines, commands),
 		reply.redo && actionButton("Redo", { "data-action": "redo" }, () => redo(reply.redo)),
 		button({ class: "close", "aria-label": "Close" }, closeResult, "×")));
 }

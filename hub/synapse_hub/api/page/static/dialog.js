@@ -10,16 +10,19 @@ function drawStakes(stakes) {
 	return make("div", { class: "stakes" }, rows);
 }
 
-function drawPreview(diff) {
+function drawPreview(diff, subject, open) {
 	const files = diff.files.map((file) => make("div", { class: "file" },
 		make("h3", {}, make("code", {}, file.name), make("span", { class: "none" }, file.notes.join(", ")), counts(file)),
 		make("div", { class: "lines" }, linesOf(file, diff).map(drawLine))));
-	const heading = diff.cut ? "The first part of what this would change" : `What this would change in ${count(files.length, "file")}`;
-	return make("details", {}, make("summary", {}, heading), files);
+	const heading = diff.cut ? `The first part of what ${subject} would change` : `What ${subject} would change in ${count(files.length, "file")}`;
+	return make("details", { open }, make("summary", {}, heading), files);
 }
 
-/** Resolves to whether the person said yes. The default is no. */
-export function ask({ text, details, question, stakes = [], commands = [], preview }) {
+/** Resolves to the `yes` of the chosen answer. Enter and Escape give "". */
+export function ask({ text, details, question, stakes = [], commands = [], preview, yes, others = [], needs_reading: needsReading }) {
+	const answers = question ? [{ label: "Yes, undo", preview, yes }, ...others] : [];
+	const previews = answers.filter((offered) => offered.preview.files.length).map((offered) =>
+		drawPreview(offered.preview, others.length ? `“${offered.label}”` : "this", needsReading && offered === answers.at(-1)));
 	const dialog = find("dialog");
 	// A double click that opened the dialog must not answer it.
 	const answer = (value) => (event) => event.detail > 1 || dialog.close(value);
@@ -29,12 +32,13 @@ export function ask({ text, details, question, stakes = [], commands = [], previ
 		make("div", { class: "content" },
 			details.map((detail) => make("p", {}, detail)),
 			stakes.length > 0 && drawStakes(stakes),
-			preview?.files.length > 0 && drawPreview(preview),
+			previews,
 			commands.length > 0 && make("div", { class: "commands" }, commands.map(drawCommand))),
 		make("div", { class: "answers" },
-			button({ class: "button", autofocus: true }, answer("no"), question ? "Cancel" : "Close"),
-			question && button({ class: "button primary" }, answer("yes"), "Yes, undo")));
-	dialog.returnValue = "no";
+			button({ class: "button", autofocus: true }, answer(""), question ? "Cancel" : "Close"),
+			others.map((other) => button({ class: "button" }, answer(other.yes), other.label)),
+			question && button({ class: "button primary" }, answer(yes), "Yes, undo")));
+	dialog.returnValue = "";
 	dialog.showModal();
-	return new Promise((resolve) => dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes"), { once: true }));
+	return new Promise((resolve) => dialog.addEventListener("close", () => resolve(dialog.returnValue), { once: true }));
 }
