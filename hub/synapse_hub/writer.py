@@ -65,13 +65,17 @@ Transact = Callable[[Command], Awaitable[Answered]]
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Ticket:
+    """A command in the writer's queue, with the callback for its answer."""
+
     command: Command
     reply: Reply = lambda _: None
     patience: Patience | None = None
 
 
 class Hub:
-    """``on_bug`` is called when the writer is about to end by an unforeseen error, ``on_lead`` before it grants
+    """The one thread that decides commands, journals them and publishes the state.
+
+    ``on_bug`` is called when the writer is about to end by an unforeseen error, ``on_lead`` before it grants
     from a journal that another hub may have written to.
     """
 
@@ -124,6 +128,7 @@ class Hub:
 
     @property
     def granting(self) -> bool:
+        """Can this hub grant claims now?"""
         return not (self._suspect_batch or self.behind)
 
     @property
@@ -142,10 +147,12 @@ class Hub:
 
     @property
     def waiting(self) -> int:
+        """How many claims wait for others to end."""
         return len(self._room)
 
     @property
     def hub_id(self) -> str:
+        """The id by which clients and peers know this hub's journal."""
         return self._journal.hub_id
 
     @property
@@ -167,6 +174,7 @@ class Hub:
         self._subscribers = (*self._subscribers, subscriber)
 
     def unsubscribe(self, subscriber: Subscriber) -> None:
+        """End a subscription of `subscribe`."""
         self._subscribers = tuple(one for one in self._subscribers if one is not subscriber)
 
     def _notify(self, events: Sequence[Event]) -> None:
@@ -174,6 +182,7 @@ class Hub:
             subscriber(events)
 
     def start(self) -> None:
+        """Start the writer's thread."""
         if self.granting:
             self._begin()
         self._writer.start()

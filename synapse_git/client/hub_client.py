@@ -95,6 +95,7 @@ class Line:
         self.close()
 
     def close(self) -> None:
+        """Close the connection."""
         self._reader.close()
         self._socket.close()
 

@@ -13,7 +13,7 @@ from synapse_git.base import repo_paths, texts
 
 
 class Kind(StrEnum):
-    """The most urgent comes first."""
+    """What an item is about. The most urgent comes first."""
 
     QUESTION = "question"
     ERROR = "error"
@@ -52,8 +52,9 @@ class ListedItem(ItemDocument, frozen=True, kw_only=True):
 
 
 class Item(NamedTuple):
-    """``key``: the same for as long as the item lasts. ``at``: since when, in Unix seconds.
+    """One thing that needs the person.
 
+    ``key``: the same for as long as the item lasts. ``at``: since when, in Unix seconds.
     ``text``: what it is about, on one printable line. ``advice``: what to do; it ends with the command, if there is
     one. ``agents``: whom it concerns; the first is the subject. ``root``: its checkout, '' if it has none.
     ``detail``: the error, or the start of the agent's answer. ``turns``: the numbers of the unseen ones.
@@ -74,6 +75,7 @@ class Item(NamedTuple):
 
     @property
     def agent(self) -> str:
+        """The agent that it is about, '' if there is none."""
         return self.agents[0] if self.agents else ""
 
     @property
@@ -85,6 +87,7 @@ class Item(NamedTuple):
         return self.advice.replace("synapse-git ", f"synapse-git -C {texts.shell(directory)} ", 1)
 
     def document(self) -> ItemDocument:
+        """Convert it for JSON."""
         return ItemDocument(
             kind=self.kind,
             id=self.key,
@@ -102,4 +105,5 @@ class Item(NamedTuple):
         )
 
     def listed(self, worktree: str) -> ListedItem:
+        """Convert it for a view, in which its checkout has the id ``worktree``."""
         return ListedItem(**structs.asdict(self.document()), worktree=worktree)

@@ -56,7 +56,7 @@ def mark_seen(env: Mapping[str, str], documents: Iterable[ItemDocument]) -> None
 
 
 def require_person(env: Mapping[str, str]) -> None:
-    """Raises: Refused, if a coding agent runs this process."""
+    """Check that the caller may mark items as seen. Raises: Refused, if a coding agent runs this process."""
     pending_calls.require_person(env, "mark something as seen", "synapse-git seen")
 
 

@@ -20,7 +20,7 @@ LINK_S = 600.0
 
 
 class Grant(NamedTuple):
-    """``secret``: the page sends it with each action. ``repository``: the shared git dir."""
+    """A link's right to act. ``secret``: the page sends it with each action. ``repository``: the shared git dir."""
 
     secret: str
     repository: str

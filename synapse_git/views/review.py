@@ -39,12 +39,16 @@ _MAX_PATCH_BYTES = 300_000
 
 
 class Patches(NamedTuple):
-    """``by_root``: a patch for each checkout. ``note``: what else changed, and is not in them."""
+    """The raw patches of some changes.
+
+    ``by_root``: a patch for each checkout. ``note``: what else changed, and is not in them.
+    """
 
     by_root: Mapping[str, bytes]
     note: str = ""
 
     def as_diff(self) -> Diff:
+        """Join the patches for display, and cut them if they are too long."""
         raw = b"".join(self.by_root.values())
         text = raw[:_MAX_PATCH_BYTES].decode("utf-8", "replace")
         return Diff(text, len(raw) > _MAX_PATCH_BYTES, self.note, changed_words.find(text))
@@ -81,7 +85,7 @@ def turns_of(env: Mapping[str, str], root: str, writer: str, limit: int = _LISTE
 
 
 def patch(env: Mapping[str, str], root: str, writer: str, part: str) -> Diff:
-    """Of `UNCOMMITTED`, `BRANCH`, `NEW` or a turn's number. It has no content of ignored, hidden or binary files."""
+    """Read the diff of `UNCOMMITTED`, `BRANCH`, `NEW` or a turn. Ignored, hidden and binary content is left out."""
     return patches(env, root, writer, part).as_diff()
 
 
@@ -104,6 +108,7 @@ def patches(env: Mapping[str, str], root: str, writer: str, part: str, options: 
 
 
 def is_turn(part: str) -> bool:
+    """Is ``part`` the number of a turn?"""
     return part.isascii() and part.isdigit() and len(part) < 10
 
 
@@ -146,7 +151,10 @@ def _of_turns(store: Store, root: str, writer: str, chosen: Sequence[Turn], opti
 
 @contextmanager
 def opened_work(env: Mapping[str, str], root: str, worktree: str = "") -> Iterator[Work | None]:
-    """None for a checkout that was never recorded. ``worktree``: one with its history, if it may be a submodule."""
+    """Open a checkout's recorded work.
+
+    None for a checkout that was never recorded. ``worktree``: one with its history, if it may be a submodule.
+    """
     with _history(env, worktree or root) as store:
         if store is None:
             yield None
@@ -161,7 +169,7 @@ def _history(env: Mapping[str, str], root: str) -> AbstractContextManager[Store 
 
 @contextmanager
 def history_of(env: Mapping[str, str], git_dir: str) -> Iterator[Store | None]:
-    """None for a repository without the guard or a history."""
+    """Open the edit history. None for a repository without the guard or a history."""
     folder = location.folder(env, checkout.shared(git_dir))
     if not layout.has_guard(git_dir) or not location.exists(folder):
         yield None

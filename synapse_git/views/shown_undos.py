@@ -19,7 +19,10 @@ from synapse_git.views.replies.review import ListedUndo
 
 
 def find(work: Work, writer: str, number: int) -> list[ListedUndo]:
-    """Newest first. ``number``: of the turn, 0 for the uncommitted changes. Raises: SynapseError."""
+    """List the undos that can be redone beside these changes.
+
+    Newest first. ``number``: of the turn, 0 for the uncommitted changes. Raises: SynapseError.
+    """
     undos = [undo for undo in standing_undos.find(work.store) if agent_names.related(undo.writer, writer)]
     if number:
         turn = turn_review.find(work.store, writer, number)

@@ -28,8 +28,9 @@ Branches = Callable[[], Mapping[str, BranchState]]
 
 
 class UnseenTurn(NamedTuple):
-    """``key``: for `marks`. ``at``: when it ended, in Unix seconds. ``root``: the checkout of its last change.
+    """A finished turn that awaits the person's review.
 
+    ``key``: for `marks`. ``at``: when it ended, in Unix seconds. ``root``: the checkout of its last change.
     ``has_failed``: an error has cut it short.
     """
 
@@ -43,7 +44,7 @@ class UnseenTurn(NamedTuple):
 
 
 def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branches | None = None) -> list[UnseenTurn]:
-    """In one repository, by agent and number. Raises: CheckoutError."""
+    """List one repository's unseen turns, by agent and number. Raises: CheckoutError."""
     ends = turn_ends.read(store)
     if not ends:
         return []
@@ -61,7 +62,10 @@ def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branch
 
 
 def close_those_of_removed_worktrees(env: Mapping[str, str], store: Store, common_dir: str) -> None:
-    """No prompt answers them any more, so `find` would check each until it expires. Raises: CheckoutError."""
+    """Forget the settled turns of removed worktrees.
+
+    No prompt answers them any more, so `find` would check each until it expires. Raises: CheckoutError.
+    """
     removed = [end for end in turn_ends.read(store) if not os.path.lexists(end.root + b"/.git") and not end.error]
     if not removed:
         return

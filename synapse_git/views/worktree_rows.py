@@ -97,12 +97,15 @@ def _need(branch: BranchState, agents: Sequence[Writer], *, conflicts: bool, los
 
 
 def by_urgency(rows: Iterable[R]) -> list[R]:
-    """Rows that are equally urgent keep their order."""
+    """Sort the most urgent worktree first. Rows that are equally urgent keep their order."""
     return sorted(rows, key=lambda row: list(Need).index(row.need))
 
 
 def agents_by_urgency(agents: Iterable[W]) -> list[W]:
-    """Who asks the person comes first. After the agents come uncertain lines, the person, and mere visitors."""
+    """Sort the writers of a worktree.
+
+    Who asks the person comes first. After the agents come uncertain lines, the person, and mere visitors.
+    """
 
     def rank(agent: Writer) -> tuple[bool, bool, bool, bool, str]:
         return (

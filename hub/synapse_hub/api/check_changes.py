@@ -36,7 +36,7 @@ class GuardPolicy(Body, frozen=True):
 
 
 class GuardBody(Body, frozen=True, kw_only=True):
-    """``claim``: of an edit that is allowed, claim what nobody covers yet."""
+    """A request for the verdict on a change. ``claim``: of an edit that is allowed, claim what nobody covers yet."""
 
     agent: str
     namespace: str = ""
@@ -140,6 +140,7 @@ async def _stream(request: Request, *, whole: bool) -> AsyncIterator[list[str]]:
 
 
 async def override(services: Services, request: Request) -> Response:
+    """Record that a change went in against a claim, with its reason."""
     command = await requests.read_command(services, request, RecordOverride)
     if requests.peer(request):
         owner(services, requests.peer(request), command.namespace)

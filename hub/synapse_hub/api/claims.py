@@ -124,6 +124,7 @@ async def _claim_in_checkout(services: Services, request: Request, command: Take
 
 
 async def heartbeat(services: Services, request: Request) -> Response:
+    """Extend all leases of an agent, also those that other hubs granted."""
     command = await requests.read_command(services, request, Heartbeat)
     return await _with_claims_elsewhere(services, request, command.agent, await services.transact(command))
 
@@ -169,6 +170,7 @@ async def _transact_patiently(services: Services, request: Request, command: Com
 
 
 async def claims(services: Services, request: Request) -> Response:
+    """List one page of the live claims that match the request's filters."""
     wanted = requests.filters(services, request, "namespace", "worktree", "agent", "task_id", "limit", "after")
     most = requests.number(wanted.pop("limit", DEFAULT_PAGE), "limit", 1, LARGEST_PAGE)
     after = cursor(wanted.pop("after", None))
@@ -225,4 +227,5 @@ def cursor(text: str | None) -> TaskKey:
 
 
 def write_cursor(key: TaskKey) -> str:
+    """Encode the last key of a page, for `cursor` to read."""
     return base64.urlsafe_b64encode(msgspec.json.encode(key)).decode()

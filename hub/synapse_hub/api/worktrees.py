@@ -70,7 +70,10 @@ class SeenFile(Body, frozen=True, kw_only=True):
 
 
 class WatchedBody(Body, frozen=True, kw_only=True):
-    """``settled``: whoever wrote has had the time to say so; what nobody owned up to is recorded as well."""
+    """The changes that an external watcher reports.
+
+    ``settled``: whoever wrote has had the time to say so; what nobody owned up to is recorded as well.
+    """
 
     namespace: str = ""
     worktree: WorktreeId
@@ -135,7 +138,7 @@ async def watchers(services: Services, request: Request) -> Response:
 
 
 class ConflictBody(Body, frozen=True):
-    """``worktrees``: the two that conflict, '' being the main branch."""
+    """One conflict that an external watcher reports. ``worktrees``: the two that conflict, '' being the main branch."""
 
     worktrees: tuple[str, str]
     paths: list[WirePath]

@@ -42,18 +42,23 @@ _AFTER_REPAIR = "Then restart the hub, and try again: synapse-git hub stop"
 class PersonsConsent(Protocol):
     """What the guard knows about the person's yes to an agent's work under the person's claims."""
 
-    def is_person(self, name: str) -> bool: ...
+    def is_person(self, name: str) -> bool:
+        """Is it the name under which the person claims?"""
 
     def has_hooks(self, agent: str) -> bool:
         """Do tool hooks report what ``agent`` does?"""
 
-    def may_ask(self, agent: str) -> bool: ...
+    def may_ask(self, agent: str) -> bool:
+        """Can the person be asked about a call of ``agent``?"""
 
     def unanswered(self, query: Question, paths: Sequence[str]) -> list[str] | None: ...
 
 
 class Services:
-    """One per server. ``socket_path`` and ``journal_path`` are shown by health; ``roster``: who has a session."""
+    """The parts of a running hub that routes and hooks share.
+
+    One per server. ``socket_path`` and ``journal_path`` are shown by health; ``roster``: who has a session.
+    """
 
     def __init__(
         self,

@@ -110,7 +110,7 @@ def notices(worktrees: Sequence[Place]) -> list[Text]:
 
 
 def events(news: Sequence[News], activity: Sequence[Activity], ahead: float) -> list[Text]:
-    """Newest first. ``ahead``: how far the hub's clock is ahead of this one."""
+    """Format today's events, newest first. ``ahead``: how far the hub's clock is ahead of this one."""
     happened = list(news)
     for step in activity:
         prompt = f": “{texts.said(step.prompt)}”" if step.prompt else ""

@@ -32,7 +32,7 @@ Lines = Mapping[str, Counts]
 
 
 class Writers(NamedTuple):
-    """Those of one worktree. ``is_slow``: no lines were counted."""
+    """The writers of one worktree. ``is_slow``: no lines were counted."""
 
     agents: list[StatusWriter]
     is_slow: bool = False

@@ -63,7 +63,10 @@ def _branches(worktrees: Sequence[Worktree], repository: str) -> Mapping[str, Br
 
 
 def lines(items: Sequence[ListedItem], reader: Reader, width: int, here: Checkout | None, directory: str) -> list[str]:
-    """``here``: None if all repositories are shown. ``directory``: where the command runs."""
+    """Format the list of what needs the person.
+
+    ``here``: None if all repositories are shown. ``directory``: where the command runs.
+    """
     if reader.is_agent:  # reviewing is not for it
         items = [item for item in items if item.kind is not Kind.FINISHED]
     if not items:

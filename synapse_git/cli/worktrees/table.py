@@ -15,6 +15,8 @@ from synapse_git.views.worktree_rows import PARTLY_TAKEN_BACK, is_uncertain
 
 
 class Column(StrEnum):
+    """The table's headings, from left to right."""
+
     WORKTREE = "WORKTREE"
     BRANCH = "BRANCH"
     AGENT = "AGENT"

@@ -17,13 +17,15 @@ from synapse_git.views.replies.rows import Counts, WorktreeRow, Writer
 
 
 class ChangedFile(Struct, frozen=True):
+    """A file with the numbers of lines that one writer has added and removed."""
+
     path: str
     added: int
     removed: int
 
 
 class Work(Counts, frozen=True):
-    """``first``: the files that changed last."""
+    """A writer's uncommitted changes. ``first``: the files that changed last."""
 
     changed_at: float | None = None
     first: Sequence[ChangedFile] = ()
@@ -74,7 +76,7 @@ class Agent(Writer, frozen=True, kw_only=True):
 
 
 class Loss(Struct, frozen=True, kw_only=True):
-    """``by`` discarded work ``of`` those writers in ``total`` files. ``fix``: how to get it back."""
+    """Lost work. ``by`` discarded work ``of`` those writers in ``total`` files. ``fix``: how to get it back."""
 
     at: int
     by: str
@@ -85,7 +87,7 @@ class Loss(Struct, frozen=True, kw_only=True):
 
 
 class PlaceConflict(Struct, frozen=True, kw_only=True):
-    """``place`` and ``name``: those of the other side."""
+    """A worktree's conflict with another, or with its base. ``place`` and ``name``: those of the other side."""
 
     place: str = field(name="with")
     name: str
@@ -151,6 +153,8 @@ class Activity(Struct, frozen=True):
 
 
 class Snapshot(Struct, frozen=True, kw_only=True):
+    """All that the live view and the page show at one moment."""
+
     needs_you: Sequence[ListedItem] = ()
     worktrees: Sequence[Place] = ()
     spans: Sequence[Span] = ()

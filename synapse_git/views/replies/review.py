@@ -11,7 +11,10 @@ from synapse_git.base.repo_paths import WirePath
 
 
 class ListedTurn(Struct, frozen=True, kw_only=True):
-    """``undone``: '', ``partly undone`` or ``undone``. ``unshown_files``: those that its patch leaves out."""
+    """A row in the list of a writer's turns.
+
+    ``undone``: '', ``partly undone`` or ``undone``. ``unshown_files``: those that its patch leaves out.
+    """
 
     number: int
     at: int
@@ -26,12 +29,14 @@ class ListedTurn(Struct, frozen=True, kw_only=True):
 
 
 class Turns(Struct, frozen=True):
+    """A writer's latest turns, newest first."""
+
     turns: Sequence[ListedTurn] = ()
     problem: str = ""
 
 
 class ShownLine(Struct, frozen=True, array_like=True):
-    """As `patch_files.Line`. ``row``: its index in the patch."""
+    """A line of a diff. As `patch_files.Line`. ``row``: its index in the patch."""
 
     sign: str
     number: int
@@ -53,8 +58,9 @@ class ShownHunk(Struct, frozen=True):
 
 
 class ShownFile(Struct, kw_only=True):
-    """``root``: of its checkout. ``name``: its path, for display. ``paths``: its path, and the old one if renamed.
+    """One file of a diff.
 
+    ``root``: of its checkout. ``name``: its path, for display. ``paths``: its path, and the old one if renamed.
     ``version``: changes with its patch, and with the file on disk. ``is_divisible``: its hunks can be undone singly.
     """
 
@@ -78,8 +84,9 @@ class ListedUndo(Struct, frozen=True):
 
 
 class Diff(Struct, frozen=True):
-    """``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it.
+    """The changes that the page or the live view shows.
 
+    ``cut``: the patch is only the beginning. ``note``: what else changed, and is not in it.
     ``words``: the changed words, as `changed_words.find` gives them.
     The rest is for the page. ``colours``: what `syntax_colours.find` gives. ``version``: covers all files, and is ''
     for changes that the page cannot undo. ``undos``: of these changes, newest first.

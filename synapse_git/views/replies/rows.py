@@ -78,7 +78,7 @@ class Landing(Struct, frozen=True, kw_only=True):
 
 
 class WorktreeRow(Struct, frozen=True, kw_only=True):
-    """``worktree``: its id. ``slow``: its changes have not been counted.
+    """A worktree with its branch and its writers. ``worktree``: its id. ``slow``: its changes have not been counted.
 
     `worktree_rows.with_branch` fills in the fields from ``branch`` on, which `BranchState` explains.
     """

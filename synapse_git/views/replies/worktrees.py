@@ -20,6 +20,8 @@ class Watch(Struct, frozen=True):
 
 
 class Holder(Struct, frozen=True):
+    """A claim that a foreign edit has touched."""
+
     namespace: str
     task_id: str
     owner: str
@@ -36,7 +38,7 @@ class ForeignEdit(Struct, frozen=True):
 
 
 class Conflict(Struct, frozen=True, kw_only=True):
-    """``other``: the id of the other worktree, '' for the main branch."""
+    """Files that would conflict in a merge. ``other``: the id of the other worktree, '' for the main branch."""
 
     other: str = field(name="with")
     paths: Sequence[WirePath]

@@ -58,7 +58,7 @@ class _Visit(NamedTuple):
 
 
 class WebPage:
-    """One for a hub that serves. ASGI."""
+    """The ASGI application that serves the page, on a loopback port of its own."""
 
     def __init__(self, services: Services, server: uvicorn.Server, undoing: Undoing) -> None:
         self._services = services
@@ -74,7 +74,7 @@ class WebPage:
         self._used_at = 0.0
 
     async def link(self) -> str:
-        """Where to see the page, once. Raises: OSError, where nobody can listen."""
+        """Make a link that opens the page once. Raises: OSError, if no port can be opened."""
         self._used_at = time.monotonic()
         if self._listener is None:
             listener, self._port = bind(Place("127.0.0.1", 0))

@@ -35,7 +35,10 @@ _POLLS_AFTER_A_CHANGE = 3
 
 
 class Attention:
-    """Belongs to the event loop. It reads disks in one thread at a time, so one that hangs leaves the list stale."""
+    """Keeps the list of what needs the person.
+
+    Belongs to the event loop. It reads disks in one thread at a time, so one that hangs leaves the list stale.
+    """
 
     def __init__(self, hub: Hub, checkouts: CheckoutMemory, waiters: Waiters) -> None:
         self._waiters = waiters
@@ -53,7 +56,7 @@ class Attention:
         self._was_asked = False
 
     async def items(self, *, at_once: bool, patience_s: float = _PATIENCE_S) -> list[Item]:
-        """Of all repositories. ``at_once``: also read what was read a moment ago."""
+        """List the items of all repositories. ``at_once``: also read what was read a moment ago."""
         self._was_asked = True
         await self._await_reading(patience_s)  # one that began earlier may have missed the latest change
         if self._reading is None:

@@ -40,7 +40,7 @@ def clock_ahead(hub: Hub) -> int:
 
 
 class Places:
-    """Made for one look, on the event loop."""
+    """Builds the worktrees of one snapshot, on the event loop."""
 
     def __init__(
         self,
@@ -69,7 +69,7 @@ class Places:
         ]
 
     def listed(self, only: str = "") -> list[Place]:
-        """``only``: the id of one worktree."""
+        """List the worktrees, the most urgent first. ``only``: the id of one worktree."""
         places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
         for claim in self._claims(only):
             if not claim.revoked and not claim.owner.startswith(agent_names.PROOF):

@@ -48,7 +48,7 @@ _IDLE_S = 15.0
 
 
 class Overview:
-    """One for a hub. All instants that it tells are Unix seconds by the wall clock."""
+    """Builds what the live view, the page and status lines show. Its times are Unix seconds by the wall clock."""
 
     def __init__(
         self,
@@ -79,7 +79,7 @@ class Overview:
         self._read_after = 0.0
 
     async def snapshot(self) -> Snapshot:
-        """All there is to see."""
+        """Build the whole overview as it is now."""
         async with self._turn:
             await self._catch_up()
             items, _ = await asyncio.gather(self.attention.items(at_once=True), self._read_details(at_once=True))
@@ -175,7 +175,7 @@ class Overview:
             await asyncio.to_thread(self._day.catch_up, self._journal_path, upto)
 
     async def location(self, worktree: str) -> Location | None:
-        """None for a worktree that is not in the overview."""
+        """Find where a worktree is. None if it is not in the overview."""
         if worktree not in self._details.locations:
             await self.snapshot()
         return self._details.locations.get(worktree)

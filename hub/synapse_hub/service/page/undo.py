@@ -31,7 +31,7 @@ _STALE = ActionReply(
 
 
 def run(undoing: Undoing, click: Click) -> ActionReply:
-    """Undo what was clicked, or return a question or a refusal. Not for the event loop. Raises: Rejected, SynapseError."""
+    """Undo what was clicked, or return a question or a refusal. It blocks. Raises: Rejected, SynapseError."""
     try:
         return _run(undoing, click)
     except Stale:

@@ -19,7 +19,7 @@ _MAX_STAKES = 12
 
 
 def result(work: Work, target: UndoTarget, request: Request, outcome: Outcome) -> ActionReply:
-    """``request``: the one that ran. After a yes it is wider than that of ``target``."""
+    """Describe what an undo did. ``request``: the one that ran, which after a question is not that of ``target``."""
     if not outcome.done:
         return ActionReply("refused", "Nothing was undone", _reasons(request, outcome))
     what = _changes(work, request, outcome)
@@ -38,6 +38,7 @@ def result(work: Work, target: UndoTarget, request: Request, outcome: Outcome) -
 
 
 def refusal(work: Work, target: UndoTarget, plan: Outcome, found: WaysOn) -> ActionReply:
+    """Explain what is in the way of an undo, for a refusal or above a question."""
     request = target.request
     what = _changes(work, request, plan)
     if target.file:
@@ -61,15 +62,20 @@ def refusal(work: Work, target: UndoTarget, plan: Outcome, found: WaysOn) -> Act
 
 
 def way_to_ask(found: WaysOn) -> Way | None:
-    """A first step would undo another agent's changes, and not those that were clicked."""
+    """Choose the undo that a yes runs.
+
+    A first step would undo another agent's changes, and not those that were clicked.
+    """
     return next((way for way in found.ways if not way.is_first_step), None)
 
 
 def tied_changes(plan: Outcome) -> ActionReply:
+    """Explain that a hunk can only be undone together with others."""
     return ActionReply("refused", "This change is tied to another", [f"The undo would change {_places(plan)}."])
 
 
 def files(paths: Sequence[str]) -> str:
+    """Name the first few paths, for display."""
     return texts.few([*map(repo_paths.show, paths)])
 
 

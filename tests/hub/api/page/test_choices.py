@@ -18,16 +18,16 @@ SORT = "\n.sort {\n  margin: 8px;\n}\n"
 def agent(box):
     shop.create(box)
     box.write("site.css", BASE)
-    box.write("generate.sh", "echo made >made.txt\n")
     commit_all(box)
     return start_agent(box)
 
 
 @pytest.fixture
-def generated(agent):
+def generated(box, agent):
     with turn(agent, "Generate"):
         agent.write("sure.txt")
-        agent.run("sh generate.sh")
+        with agent.calling("Bash", command="npm run generate"):
+            box.write("made.txt")
 
 
 @pytest.fixture

@@ -20,7 +20,8 @@ function drawPreview(diff, subject, open) {
 
 /** Resolves to the `yes` of the chosen answer. Enter and Escape give "". */
 export function ask({ text, details, question, stakes = [], commands = [], preview, yes, others = [], needs_reading: needsReading }) {
-	const answers = question ? [{ label: "Yes, undo", preview, yes }, ...others] : [];
+	const label = others.length ? "Yes, undo all of it" : "Yes, undo";
+	const answers = question ? [{ label, preview, yes }, ...others] : [];
 	const previews = answers.filter((offered) => offered.preview.files.length).map((offered) =>
 		drawPreview(offered.preview, others.length ? `“${offered.label}”` : "this", needsReading && offered === answers.at(-1)));
 	const dialog = find("dialog");
@@ -37,7 +38,7 @@ export function ask({ text, details, question, stakes = [], commands = [], previ
 		make("div", { class: "answers" },
 			button({ class: "button", autofocus: true }, answer(""), question ? "Cancel" : "Close"),
 			others.map((other) => button({ class: "button" }, answer(other.yes), other.label)),
-			question && button({ class: "button primary" }, answer(yes), "Yes, undo")));
+			question && button({ class: others.length ? "button" : "button primary" }, answer(yes), label)));
 	dialog.returnValue = "";
 	dialog.showModal();
 	return new Promise((resolve) => dialog.addEventListener("close", () => resolve(dialog.returnValue), { once: true }));
