@@ -49,7 +49,7 @@ def stuck(
             advice = _advice_for_idle(wait, reader)
         else:
             continue
-        key = marks.key("wait", wait.worktree, wait.agent, wait.holder, wait.task)
+        key = marks.key("wait", wait.worktree, wait.agent, wait.holder)
         since = max(wait.since, task.since) if task else wait.since
         repository, root = places[wait.worktree]
         yield Item(Kind.WAITING, key, since, repository, root, text, advice, (wait.agent, wait.holder))

@@ -26,7 +26,11 @@ from synapse_git.views.replies.worktrees import RunningWait
 _INDENT = "  "
 # Of these kinds only a few are listed. Each with what the rest is called, and the command that lists all.
 _MAX_OF_A_KIND = 5
-_MORE = {Kind.LOSS: ("earlier losses", "recover"), Kind.CONFLICT: ("more conflicts", "conflicts")}
+_MORE = {
+    Kind.WAITING: ("more waits", "status -v"),
+    Kind.LOSS: ("earlier losses", "recover"),
+    Kind.CONFLICT: ("more conflicts", "conflicts"),
+}
 
 
 def find(

@@ -65,7 +65,7 @@ class Places:
         self._waits = [
             msgspec.structs.replace(wait, agent=self._name(wait.agent), holder=self._name(wait.holder))
             for wait in waits
-            if details.agents.of(wait.agent).state != "ended"
+            if wait.task or details.agents.of(wait.agent).state != "ended"  # a waiting claim can outlast its session
         ]
 
     def listed(self, only: str = "") -> list[Place]:

@@ -33,16 +33,18 @@ _STALE = ActionReply(
 def run(undoing: Undoing, click: Click) -> ActionReply:
     """Undo what was clicked, or return a question or a refusal. It blocks. Raises: Rejected, SynapseError."""
     try:
-        return _run(undoing, click)
+        return _run(undoing, click, targets.find(click))
     except Stale:
         return _STALE
 
 
-def _run(undoing: Undoing, click: Click) -> ActionReply:
-    target = targets.find(click)
+def _run(undoing: Undoing, click: Click, target: UndoTarget) -> ActionReply:
     attempt = partial(undoing.undo, target.root)
     undo_if_unchanged = partial(attempt, check=lambda _: click.check_version())
     outcome = undo_if_unchanged(target.request, accepts=partial(_needs_no_question, target))
+    is_nothing_here = ways_on.is_complete(outcome) and not ways_on.changed_paths(outcome)
+    if is_nothing_here and target.other_roots:  # each click undoes one checkout
+        return _run(undoing, click, target._replace(root=target.other_roots[0], other_roots=target.other_roots[1:]))
     with review.opened_work(os.environ, target.root, click.shown.root) as work:
         if work is None:
             raise CheckoutError("the edit history has gone. To see why: synapse-git doctor")

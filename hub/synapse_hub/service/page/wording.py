@@ -109,7 +109,7 @@ def _remarks(target: UndoTarget, request: Request, outcome: Outcome) -> list[str
 
         remarks.append(f"Note: {unchecked.note(outcome.unchecked)}")
     for root in target.other_roots:
-        remarks.append(f"The turn has also changed files in {repo_paths.show(root)}. Undo those one by one.")
+        remarks.append(f"The turn has also changed files in {repo_paths.show(root)}. “Undo the rest” takes those.")
     return remarks
 
 

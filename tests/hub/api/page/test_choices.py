@@ -83,6 +83,19 @@ def test_only_this_turn_is_not_forced_once_a_later_turn_has_edited_it(box, agent
     assert "ivory" in neighbours.read_text()
 
 
+def test_the_rest_of_a_turn_is_undone_in_its_other_worktree(box, agent):
+    side = box.cwd.parent / "side"
+    box.done("git", "worktree", "add", "-q", side)
+    with turn(agent, "Both"):
+        agent.write("here.txt")
+        agent.write(str(side / "there.txt"))
+    visit = Visit(box, link(box))
+    assert "Undo the rest" in " ".join(visit.undo(visit.shown()[0])["details"])
+    assert new_files(box) == [] and (side / "there.txt").exists()
+    visit.undo(visit.shown()[0])
+    assert not (side / "there.txt").exists()
+
+
 def test_the_page_names_an_uncovered_file_and_what_to_stage_again(box, agent):
     with turn(agent, "Add a key"):
         agent.write("conf/.gitignore", "key\n")
