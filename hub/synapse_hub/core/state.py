@@ -247,7 +247,7 @@ def _remember_evidence(state: State, event: events.Evidence) -> State:
     key = denial_key(event)
     keep_s, capacity = constants.DENIAL_COALESCE_SECONDS, constants.MAX_REMEMBERED_DENIALS
     state = replace(state, denials=state.denials.put(key, event.at, None, keep_s=keep_s, capacity=capacity))
-    if not isinstance(event, events.ForeignEditSeen) or event.may_be_own:
+    if not isinstance(event, events.ForeignEditSeen):
         return state
     keep_s, capacity = constants.FOREIGN_EDIT_SHOWN_SECONDS, constants.MAX_SHOWN_FOREIGN_EDITS
     return replace(state, foreign_edits=state.foreign_edits.put(key, event.at, event, keep_s=keep_s, capacity=capacity))

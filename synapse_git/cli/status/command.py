@@ -321,7 +321,7 @@ def _foreign_edits(worktrees: Sequence[Listed], now: float, seen_at: float, read
     for worktree in worktrees:
         for edit in worktree.foreign_edits:
             age_s = now - edit.at
-            if time.time() - age_s > seen_at:
+            if time.time() - age_s > seen_at and not edit.may_be_own:
                 from synapse_git.cli.log.lines import foreign_edit
 
                 lines.append(f"{texts.span(age_s)} ago {foreign_edit(msgspec.to_builtins(edit), reader)}")

@@ -28,13 +28,17 @@ class Holder(Struct, frozen=True):
 
 
 class ForeignEdit(Struct, frozen=True):
-    """An edit of files that others have claimed. ``agent``: '' if it is unknown."""
+    """An edit of files that others have claimed. ``agent``: '' if it is unknown.
+
+    ``may_be_own``: the holder has no hooks, and may have made it.
+    """
 
     at: float
     agent: str
     paths: Sequence[WirePath]
     paths_total: int
     holders: Sequence[Holder]
+    may_be_own: bool = False
 
 
 class Conflict(Struct, frozen=True, kw_only=True):

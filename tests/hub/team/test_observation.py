@@ -27,7 +27,17 @@ def told(host: Host) -> dict[str, tuple[str, str, list[str]]]:
 
 def peers(host: Host) -> dict[str, Any]:
     document = host.synapse("status", "--all-hosts", "--json").json()
-    assert set(document) == {"agents", "branches", "claims", "worktrees", "hosts", "machines", "warnings", "needs_you"}
+    assert set(document) == {
+        "agents",
+        "branches",
+        "claims",
+        "worktrees",
+        "hosts",
+        "machines",
+        "warnings",
+        "needs_you",
+        "waits",
+    }
     return {peer["host"]: peer for peer in document["hosts"]}
 
 
