@@ -10,7 +10,7 @@ from typing import Self
 
 from tests.support.box import Box
 
-_PATIENCE_S = 60.0
+_PATIENCE_S = 120.0
 # Agents take keys that come faster for pasted text, in which Enter is a line break.
 _KEY_PAUSE_S = 0.8
 

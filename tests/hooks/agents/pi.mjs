@@ -9,7 +9,8 @@ for (const path of process.argv.slice(2)) {
 
 const results = []
 for (const event of JSON.parse(readFileSync(0, "utf8"))) {
-  const ctx = { cwd: process.cwd(), sessionManager: { getSessionId: () => "one" } }
+  const ui = { notify: (text) => console.error(text) }
+  const ctx = { ui, cwd: process.cwd(), sessionManager: { getSessionId: () => "one" } }
   let result = null
   for (const handler of handlers[event.type]) {
     result = (await handler({ ...event }, ctx)) ?? result

@@ -91,3 +91,12 @@ def test_a_queued_prompt_begins_its_turn_when_it_is_delivered(box, extension):
     waiting = [queued("withdrawn"), queued("automatic", "extension"), queued("second")]
     results(box, extension, *first, *waiting, delivered("automatic"), delivered("second"))
     assert 'began turn 2: "second"' in box.done("synapse-git", "log")
+
+
+@needs_node
+@pytest.mark.parametrize("can_block", [True, False])
+def test_a_typed_word_is_taken_only_where_the_extension_can_stop_it(box, extension, can_block):
+    if not can_block:  # as in a Pi that has run since before an upgrade
+        extension.write_text(extension.read_text().replace(", can_block: true", ""))
+    (result,) = results(box, extension, {"type": "input", "text": "turns", "source": "interactive"})
+    assert (result == {"action": "handled"}) is can_block

@@ -220,6 +220,7 @@ class Dialect:
 
     @property
     def name(self) -> str:
+        """The program's name, as `agents install` takes it."""
         return self.program.name
 
     @property
@@ -241,7 +242,7 @@ class Dialect:
         return None
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
-        """Raises: Malformed."""
+        """Translate a hook's payload. Raises: Malformed."""
         found = AgentEvent(
             self.name,
             self.moments.get(event, Moment.OTHER),

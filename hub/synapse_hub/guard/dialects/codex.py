@@ -18,7 +18,7 @@ _NEVER_SENT = ("timestamp", "prompt_id", "cursor_version", "conversation_id")
 
 
 class Codex(ClaudeShaped):
-    """An answer with a member that it does not know makes the tool run, so there is none but what its schema has."""
+    """Reads the payloads of Codex. An answer may have only the members of its schema, or else the tool runs."""
 
     program = PROGRAM
     prompt_block = PromptBlock({"decision": "block"}, "reason")

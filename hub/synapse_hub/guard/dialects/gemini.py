@@ -18,6 +18,8 @@ _CANCELLED = "Command cancelled by user."
 
 
 class Gemini(Dialect):
+    """Reads the payloads of Gemini CLI, and words the answers."""
+
     program = PROGRAM
     prompt_block = PromptBlock({"decision": "block"}, "reason")
     hides_queue = True

@@ -15,6 +15,8 @@ _REPLACED = ("new", "resume", "fork", "reload")
 
 
 class Pi(Dialect):
+    """Reads the payloads of our extension for Pi, and words the answers."""
+
     program = PROGRAM
     prompt_block = PromptBlock({}, "reason")
     headless_arguments = ("-p", "--print", "--mode")

@@ -23,6 +23,8 @@ _TRANSCRIPT = re.compile(r"/projects/[^/]+/chats/[^/]+\.jsonl$")
 
 
 class Qwen(ClaudeShaped):
+    """Reads the payloads of Qwen Code, and words the answers."""
+
     program = PROGRAM
     prompt_block = PromptBlock({"decision": "block"}, "reason")
     hides_queue = True

@@ -132,7 +132,8 @@ def test_a_partly_committed_turn_stays_whole_and_the_printed_command_works(box, 
 
 def test_what_may_be_your_save_is_not_taken_without_a_question(box, agent):
     agent.event("UserPromptSubmit", prompt="build")
-    agent.run_script("sleep 2; echo 'n = 1' >new.py")
+    with agent.calling("Bash", command="npm run build"):
+        box.write("new.py", "saved = 1\n")
     agent.write("src/a.py", "a = 10\n")
     agent.event("Stop")
     shown = typed(agent, "undo")
