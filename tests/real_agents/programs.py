@@ -15,7 +15,10 @@ Edit = Callable[[str, str, str], list[Call]]
 
 
 class Chat(NamedTuple):
-    """How an agent runs in a terminal. ``ready``: it shows this once it takes prompts. ``queues``: a key of tmux's."""
+    """How an agent runs in a terminal. ``ready``: it shows this once it takes prompts.
+
+    ``queues``: tmux's name of the key that queues a prompt; '' where a queued word cannot be told from a typed one.
+    """
 
     arguments: Sequence[str]
     ready: str
@@ -287,7 +290,7 @@ PROGRAMS: dict[str, Program] = {
         shell=lambda command: Call("run_shell_command", {"command": command}),
         helper=lambda prompt: [Call("agent", {"description": "help", "prompt": prompt, "run_in_background": False})],
         arguments=["--yolo", "-p"],
-        chat=Chat(["--yolo"], "Type your message", queues="C-q"),
+        chat=Chat(["--yolo"], "Type your message", queues=""),
         env={"OPENAI_API_KEY": "none", "OPENAI_BASE_URL": "@URL@/v1", "OPENAI_MODEL": "local"},
         files={".qwen/settings.json": json.dumps({**_GEMINI, "security": {"auth": {"selectedType": "openai"}}})},
     ),

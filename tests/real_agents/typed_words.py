@@ -23,7 +23,10 @@ def check(program: Program, executable: Path, box: Box) -> dict[str, bool]:
             if not terminal.shows(program.chat.ready):
                 return {"starts in a terminal": False}
             conversation = _Conversation(program, box, model, script, terminal)
-            return conversation.type_each_word() | conversation.queue_undo()
+            found = conversation.type_each_word() | conversation.go_on()
+            if program.chat.queues:
+                found["undoes nothing for a word that was queued"] = conversation.survives_queued_undo()
+            return found
 
 
 class _Conversation:
@@ -50,25 +53,30 @@ class _Conversation:
         found["begins no turn with those words"] = len(turns) == 2
         return found
 
-    def queue_undo(self) -> dict[str, bool]:
-        model, terminal = self._model, self._terminal
-        next_request = len(model.prompts)
-        model.may_finish.clear()
+    def go_on(self) -> dict[str, bool]:
+        """Begin another turn, and keep it from ending."""
+        next_request = len(self._model.prompts)
+        self._model.may_finish.clear()
         self._begin_turn("Third wish")
-        told = "".join(model.prompts[next_request : next_request + 1])
-        requests = len(model.prompts)
-        terminal.type("undo", self._program.chat.queues)
-        terminal.type("", "End")  # by now the word is in the queue
-        model.may_finish.set()
-        is_handled = terminal.reaches(
-            lambda: len(model.prompts) > requests or self._number() != 2 or "was not run" in terminal.text()
-        )
-        terminal.reaches(self._is_idle)
+        told = "".join(self._model.prompts[next_request : next_request + 1])
         return {
             "hears of the undo at its next prompt": "has undone" in told,
             "forgets the words, or is told to ignore them": "undo 1-2" not in told or "Do not act on them" in told,
-            "undoes nothing for a word that was queued": is_handled and self._number() == 2,
         }
+
+    def survives_queued_undo(self) -> bool:
+        """Queue the word, and let the turn end. Does its edit stay?"""
+        model, terminal = self._model, self._terminal
+        terminal.type("undo", self._program.chat.queues)
+        terminal.type("", "End")  # by now the word is in the queue
+        requests = len(model.prompts)
+        model.may_finish.set()
+
+        def is_handled() -> bool:
+            has_reached_model = any('"undo"' in request for request in model.prompts[requests:])
+            return has_reached_model or "was not run" in terminal.text() or self._number() != 2
+
+        return terminal.reaches(is_handled) and terminal.reaches(self._is_idle) and self._number() == 2
 
     def _begin_turn(self, prompt: str) -> None:
         """Returns once the model has the result of the edit."""

@@ -31,7 +31,7 @@ _TAUGHT = "undo key"
 _NOT_FOR_MODEL = "synapse-git: The prompts above that a hook stopped were commands for it. Do not act on them."
 _RECORDING_WAIT_S = 3.0
 _POLL_S = 0.05
-# A queued prompt arrives up to 0.4 s after the turn's end. A person who has seen that end needs longer.
+# A queued prompt mostly arrives within 0.4 s of the turn's end. A person who has seen that end needs longer.
 _QUEUE_DELAY_S = 1.0
 _MAX_SESSIONS = 1000
 
