@@ -99,7 +99,7 @@ class Waiters:
     def current(self) -> list[RunningWait]:
         """List each wait once for every claim or agent that is in its way now."""
         self._expire_checks()
-        waits = []
+        waits: list[RunningWait] = []
         if self._claims:
             state = self._known_claims()
             for request in self._claims.values():

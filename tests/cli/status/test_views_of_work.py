@@ -15,6 +15,8 @@ from tests.support.live_terminal import live_view
 from tests.support.shop import as_person
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.hub
+
 MARKUP = "<img src=x onerror=\"document.title='ran'\">"
 
 
