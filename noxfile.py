@@ -185,7 +185,7 @@ def git_versions(session: nox.Session) -> None:
 
 @nox.session
 def agents(session: nox.Session) -> None:
-    """Our hooks in the coding agents' own programs, led by a fake model. Needs Linux, Node.js 22, tmux and 2 GB of disk."""
+    """Our hooks in the real coding agents, led by a fake model. Needs Linux, Node.js 22, tmux and 2 GB of disk."""
     _prepare(session)
     programs = Path(session.cache_dir).resolve() / "agents"
     session.run("python", "-m", "tests.real_agents", str(programs), "--install", *session.posargs)
