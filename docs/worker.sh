@@ -24,18 +24,21 @@ else
     land() { synapse-git land; }
 fi
 
+# The checkpoint names the staged files, so it counts only in a worktree that still has them.
+progress() { echo "{\"staged\": \"$(git write-tree)\"}"; }
+
 # Update only after the claim: the last holder may have changed these files.
 synapse claim -t "$task" --shared --ttl "${TTL:-30m}" --wait 2h -- "$@"
-edited="{\"edited_by\": \"$SYNAPSE_AGENT\"}"
-if [ "$(synapse checkpoint -t "$task" --show)" != "$edited" ]; then
-    git stash push -qu -m "left by a crash" # does nothing in a clean worktree
+saved=$(synapse checkpoint -t "$task" --show)
+if [ "$saved" != "$(progress)" ]; then
+    [ -z "$(git status --porcelain)" ] || git stash push -u -m "left by a crash"
     update
     # A worker that crashed may have landed the task already.
     git log --format=%s | grep -qxF -e "$task" || sh -c "$edit"
+    git add -A
     # This fails if the lease has run out, so a worker that was too slow commits nothing.
-    synapse checkpoint -t "$task" --data "$edited"
+    synapse checkpoint -t "$task" --data "$(progress)"
 fi
-git add -- "$@"
 git diff --cached --quiet || git commit -qm "$task"
 
 for attempt in 1 2 3 4 5 6 7 8 9 10; do

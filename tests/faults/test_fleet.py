@@ -45,7 +45,7 @@ class Worker:
     def start_and_hang(self, number):
         """Returns the worker's process, once it has saved its checkpoint and is about to commit."""
         marker = self.host.home / "hangs"
-        shim = f'#!/bin/sh\n[ "$1" != add ] || {{ touch {marker}; sleep 120; }}\nPATH=${{PATH#*:}} exec git "$@"\n'
+        shim = f'#!/bin/sh\n[ "$1" != commit ] || {{ touch {marker}; sleep 120; }}\nPATH=${{PATH#*:}} exec git "$@"\n'
         program = self.host.write("shim/git", shim, cwd=self.host.home)
         program.chmod(0o755)
         path = f"{program.parent}:{self.host.env['PATH']}"
@@ -111,3 +111,13 @@ def test_without_a_remote_workers_land_on_main_and_a_repeated_task_changes_nothi
 
     assert_all_landed_once(box, "main", 2)
     assert_quiet(box, ["ana", "bob"])
+
+
+def test_a_task_is_done_again_if_another_has_put_its_edit_aside(box, repo):
+    worker = Worker(box, "ana")
+    kill(worker.start_and_hang(0))
+    box.done("sh", SCRIPT, "move", "git mv src/a.py src/z.py", "src/a.py", "src/z.py", agent="ana", cwd=worker.root)
+    worker.finish([0])
+
+    assert_all_landed_once(box, "main", 1)
+    assert (repo / "src/z.py").exists()
