@@ -74,8 +74,9 @@ def _advice_for_idle(wait: RunningWait, reader: Reader) -> str:
 
 
 def _release(wait: RunningWait, reason: str) -> str:
-    """A forced release keeps the task's checkpoint. Spec: INV-CR-3"""
-    return f"synapse-git release --force --reason {reason} -t {texts.shell(wait.task)}"
+    """A forced release keeps the task's checkpoint, and the epoch protects its next holder. Spec: INV-CR-3"""
+    command = f"synapse-git release --force --reason {reason} -t {texts.shell(wait.task)}"
+    return f"{command} --epoch {wait.epoch}" if wait.epoch else command
 
 
 def _who_waits(agent: str, reader: Reader) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple, Protocol
 
 from synapse_git.changes.work import adoption
@@ -33,6 +33,9 @@ class HookAnswers(Protocol):
 
     def sync_history(self, root: str) -> bool:
         """Bring the edit history of a checkout up to date. False if it is not being recorded."""
+
+    def tell_names(self, agents: Iterable[str]) -> None:
+        """Have each agent's next hook tell it its name."""
 
     def adopt(self, root: str, request: adoption.Request) -> adoption.Outcome:
         """Give a writer's lines in a checkout to another."""

@@ -253,10 +253,10 @@ def _handover(state: State, event: TaskHandedOff) -> Word:
         else f"See it: synapse-git show {shell_operand(claim.task_id)}"
     )
     giver = _called(state, event.giver, claim.owner, claim.namespace)
-    text = f"{giver} handed task {claim.task_id} ({_held(state, claim)}) over to you; you hold it now. {more}"
+    text = f"{giver} handed task {claim.task_id} ({_held(state, claim)}) over to you; you hold it now."
     if claim.givers and _has_other_worktrees(state, claim):
-        text += f"\nIf you work in another worktree, move the claim there: {_again(claim)}"
-    return claim.owner, "", text
+        text += f" If you work in another worktree, run `{_again(claim)}` at its root."
+    return claim.owner, "", f"{text} {more}"
 
 
 def _has_other_worktrees(state: State, claim: Claim) -> bool:

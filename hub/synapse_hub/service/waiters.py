@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_names
@@ -79,10 +80,9 @@ class Waiters:
                 tasks[conflict["owner"]] = conflict["task_id"]
         worktree = self._worktree(question.namespace, question.worktree)
         paths = shown_paths(paths)
-        waits = [
-            RunningWait(agent=question.agent, holder=holder, paths=paths, since=since, worktree=worktree, task=task)
-            for holder, task in tasks.items()
-        ]
+        epochs = {conflict["task_id"]: conflict.get("epoch", 0) for conflict in conflicts}
+        wait_for = partial(RunningWait, agent=question.agent, paths=paths, since=since, worktree=worktree)
+        waits = [wait_for(holder=holder, task=task, epoch=epochs.get(task, 0)) for holder, task in tasks.items()]
         self._checks[key] = _PollingCheck(waits, since, time.monotonic() + _POLL_TIMEOUT_S)
         trim(self._checks, MAX_WAITERS)
         self._note_waiting(question.agent)
@@ -128,6 +128,7 @@ class Waiters:
                 since=request.since,
                 worktree=self._worktree(command.namespace, request.typed_in or command.worktree or ""),
                 task=claim.task_id,
+                epoch=claim.epoch,
             )
 
     def _worktree(self, namespace: str, label: str) -> str:

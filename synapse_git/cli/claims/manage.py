@@ -64,7 +64,8 @@ def handoff(context: Context, to: str, task: str | None, epoch: int | None) -> N
         from synapse_git.cli.claims import handoff_notes  # the other verbs start sooner without these
         from synapse_git.cli.common import idle_recipients
 
-        output.warn_unknown(reply.headers, to)
+        if all(session.name != to for session in agent_names.sessions(context.hub)):  # a team's owner knows none
+            output.warn_unknown(reply.headers, to)
         idle_recipients.mention(context, reply.document["owner"])
         try:
             note = handoff_notes.files_left_behind(context, reply.document)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Collection
@@ -51,7 +52,9 @@ class _Tools:
             options.append("--add")
         if wait:
             options.append(f"--wait={min(wait, _MAX_WAIT_S):f}")
-        return await self._run("claim", *options, "--", *paths, checkout=checkout)
+        said = await self._run("claim", *options, "--", *paths, checkout=checkout)
+        # In the agent's shell, the printed command would run under the person's name.
+        return re.sub(r"(?m)^when done: .*", "when done: call the tool `release`", said)
 
     async def release(self, paths: list[str] | None = None, checkout: str = "") -> str:
         """Release what you claimed: these paths or tasks, or everything. A released task loses its checkpoint."""

@@ -107,11 +107,17 @@ def claim(
         f"when done: {context.typed('release -t ' + texts.shell(granted['task_id']))}",
     )
     if not context.json:
-        for line in output.checkpoint_hint(granted):
-            output.result(line)
-    if not context.json and not name:
-        for remark in (*_consequences(context, granted), *_doubts(context, here, wanted)):
+        _explain_grant(context, granted, wanted, waits=bool(wait))
+
+
+def _explain_grant(context: Context, granted: Claim, wanted: Sequence[str], *, waits: bool) -> None:
+    for line in output.checkpoint_hint(granted):
+        output.result(line)
+    if granted["worktree"] != NAMES_TREE:
+        for remark in (*_consequences(context, granted), *_doubts(context, context.checkout, wanted)):
             output.message(f"note: {remark}")
+    if waits and agent_names.by_agent(context.env):
+        output.message("Your wait is over, and you hold this now. Read its files again, and finish your task.")
 
 
 def _located(context: Context, verb: str, paths: Sequence[str]) -> list[str]:

@@ -136,6 +136,7 @@ def commit(
         work_access.mention_uncertain(context, work, names, pathspecs, by_name)
         work_access.mention_submodules(work, names, pathspecs, call.line)
         commit_left_overs.mention(context, work, (), call.without_message())
+        commit_left_overs.mention_in_task(context, work)
 
 
 def _with_turns(context: Context, work: Work, call: CommitCall, turn_words: Sequence[str]) -> CommitCall:
@@ -226,6 +227,7 @@ def _plan(context: Context, work: Work, request: commit_plan.Request, call: Comm
         work_access.mention_submodules(work, names, pathspecs, call.of(names))
         work_access.mention_worktrees(context, work, names, call.of(names))
         commit_left_overs.mention(context, work, pathspecs, call)
+        commit_left_overs.mention_in_task(context, work)
         where = " in those paths" if pathspecs else ""
         where += " from the chosen turns" if isinstance(work, TurnWork) else ""
         detail = f"nothing to commit: there are no uncommitted changes{where} by {_listed(names)}"

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 
+from synapse_git.agents import ended_holders
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import CheckoutError, Refused
+from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit import prerequisites
 from synapse_git.changes.work.checkout_work import Work, by, is_called, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.own_claims import claims_here
 from synapse_git.cli.review.commit_call import CommitCall
+from synapse_git.client.claiming import paths_of
 
 _SHOWN = 10
 
@@ -46,6 +50,38 @@ def mention(context: Context, work: Work, pathspecs: Sequence[str], call: Commit
                 f"An ended session, {texts.said(name)}, has left changes in {output.listed(paths, most=_SHOWN)}. "
                 f"They stay uncommitted. If the user wants them too: {typed}"
             )
+
+
+def mention_in_task(context: Context, work: Work) -> None:
+    """Name what a session that ran beside the agent has left in the agent's task. Raises: CheckoutError.
+
+    That counts as the person's work, which an agent commits by naming the files.
+    """
+    agent = work_access.acting_agent(context)
+    if not agent or work_access.is_elsewhere(context, work):
+        return
+    by_writers = defaultdict[tuple[str, ...], list[str]](list)
+    for file in work.files():
+        by_writers[tuple(names_of(file.owners))].append(file.path)
+    for names, paths in by_writers.items():
+        has_ended = len(names) == 1 and ended_holders.has_ended(context.hub, names[0])
+        if not has_ended or work_access.may_act_for(context, work, names[0]):
+            continue
+        if held := _held(context, paths):
+            typed = " ".join(work_access.typed_path(work.tree.full(path)) for path in held)
+            output.message(
+                f"An ended session, {texts.said(names[0])}, has left changes in your task. "
+                f"To commit them: git add -- {typed} && git commit -m TEXT -- {typed}"
+            )
+
+
+def _held(context: Context, paths: Sequence[str]) -> list[str]:
+    """Those of ``paths`` that the caller has claimed."""
+    scope = set[str]()
+    with suppress(HubUnreachable):
+        for claim in claims_here(context):
+            scope.update(paths_of(claim))
+    return [path for path in paths if scope.intersection(repo_paths.upwards(context.checkout.spell(path)))]
 
 
 def _earlier_sessions(context: Context, work: Work) -> list[str]:

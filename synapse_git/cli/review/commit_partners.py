@@ -13,7 +13,7 @@ from synapse_git.cli.common.context import Context
 def agreed(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequence[str]) -> list[str]:
     """Those of ``writers`` for all of whose changes in these paths the running call has a yes."""
     agent = work_access.acting_agent(context)
-    if agent not in writers:
+    if not agent:
         return []
     partners = []
     for writer in writers:

@@ -67,12 +67,13 @@ class Registered(Struct, frozen=True, kw_only=True):
 class RunningWait(Wait, frozen=True, kw_only=True):
     """A wait of ``agent``, listed under the id ``worktree``.
 
-    ``task``: the claim in its way; '' if it only waits for the end of the holder's turn.
+    ``task``, ``epoch``: the claim in its way; '' if it only waits for the end of the holder's turn.
     """
 
     agent: str
     worktree: str
     task: str = ""
+    epoch: int = 0
 
 
 class Worktrees(Struct, frozen=True):

@@ -82,10 +82,11 @@ class ClaimPassing:
         keys = {event.key for event in events if isinstance(event, ClaimReleased | LeaseExpired)}
         keys |= {event.claim.key for event in events if isinstance(event, ClaimGranted)}
         for key in keys:
-            old = before.claims.get(key)
-            if not old or not old.task_id.startswith(AUTOMATIC):
+            old, new = before.claims.get(key), self._state.live(key, self._hub.now())
+            if old and new and old.givers and old.worktree != new.worktree:
+                new = None  # a handed task has moved to its recipient's worktree, and the giver's files stay behind
+            elif not old or not old.task_id.startswith(AUTOMATIC):
                 continue
-            new = self._state.live(key, self._hub.now())
             if paths := {*old.scope()}.difference(new.scope() if new else ()):
                 self._ended.append(_Ended(old, [*paths], time.time()))
                 in_thread(self.catch_up)

@@ -129,6 +129,7 @@ def test_a_recipient_in_another_worktree_gets_the_claim_and_the_checkpoint(box, 
     assert "has a checkpoint" in far.run("synapse-git claim src -t basket").text
     assert far.run("synapse-git checkpoint --show").result.json() == 42
     assert "SCOPE_CONFLICT" in box.synapse("claim", "src", agent="ana", cwd=other).text
+    until(lambda: box.synapse("check", "src/new.txt", agent="ana").code)
 
 
 @pytest.mark.parametrize("end", ["git commit -qam yours", "git worktree remove --force ../other"])
@@ -144,3 +145,28 @@ def test_a_claim_that_ends_by_itself_keeps_its_checkpoint(box, repo, claude, end
     taken = box.synapse("claim", "src", "-t", "basket", "--wait", "20", "--json", agent="ana")
     assert taken.json()["checkpoint"] == 42
     assert box.done(*advice(box.done("synapse-git", "status", "basket"), "checkpoint").split()).strip() == "42"
+
+
+def test_an_agent_that_stood_by_is_told_how_to_commit_a_crashed_holders_files(box, agents):
+    first, standby = agents
+    first.run("synapse-git claim src -t basket")
+    first.write("src/new.txt")
+    first.exit()
+    standby.run(advice(standby.run("synapse-git claim src -t basket", check=False).text, "release"))
+    standby.run("synapse-git claim src -t basket")
+    standby.run(re.search("git add .*", standby.run("synapse-git commit -m rest", check=False).text)[0])
+    assert box.done("git", "status", "--porcelain") == ""
+
+
+def test_after_the_recipients_crash_the_person_is_asked_about_the_givers_lines(box, agents, claude):
+    giver, taker = agents
+    giver.write("src/a.py", "def gross(x):\n    return x\n")
+    giver.run(f"synapse-git claim src -t basket && synapse-git handoff {taker.name}")
+    giver.event("Stop")
+    taker.write("src/b.py", "from a import gross\nprint(gross(1))\n")
+    taker.exit()
+    heir = claude("heir")
+    heir.run("synapse-git release basket --force --reason ended && synapse-git claim src -t basket")
+    refusal = heir.run(f"synapse-git commit -m rest --of {taker.name}", check=False).text
+    assert giver.name in heir.run(advice(refusal, f"commit --of {giver.name}"), yes=True).question
+    assert box.done("git", "status", "--porcelain") == ""

@@ -29,7 +29,8 @@ def questions(scene: Scene, commands: Sequence[Command]) -> Iterator[str]:
             continue
         given = arguments(called.words, "C agent hub of turn m message F file")
         writers = [name for name in all_values(called.words, "of") if name]
-        is_joint = scene.agent in writers and YOU not in writers
+        has_left_overs = any(scene.sessions.is_left_over([name], scene.agent) for name in writers)
+        is_joint = (scene.agent in writers or has_left_overs) and YOU not in writers
         if given.operands[:1] != ["commit"] or not is_joint or given.has("turn", "h", "help"):
             continue
         directory = own_commands.own_step(*called).directory
