@@ -37,3 +37,12 @@ def test_a_later_value_stays_although_the_file_has_a_copy(box):
     repo.run("you", "cp app/.env app/env.saved")
     box.synapse("recover", "app/.env")
     assert "PASSWORD=rotated" in repo.read("app/.env")
+
+
+def test_your_own_copy_of_an_edited_template_can_be_reversed(box):
+    repo = Recorded(box, {".env.example": TEMPLATE, ".gitignore": ".env\n"})
+    repo.write("you", ".env", MINE)
+    repo.write("ana", ".env.example", TEMPLATE + "PORT=80\n")
+    repo.run("you", "cp .env.example .env")
+    repo.synapse("recover", ".env")
+    assert repo.read(".env") == MINE + "PORT=80\n"
