@@ -91,7 +91,7 @@ def test_an_agent_steps_both_ways_and_leaves_your_undo(talk):
 
 def test_it_works_in_a_directory_that_the_undo_has_removed(box, talk):
     talk.turn("script", "mkdir new && echo true >new/run && chmod +x new/run")
-    box.done("sh", "-ec", "cd new; synapse-git undo; synapse-git redo")
+    box.done("sh", "-ec", "cd new; (cd ..; synapse-git undo); synapse-git redo")
     assert os.access(talk.root / "new/run", os.X_OK)
 
 
