@@ -85,7 +85,7 @@ async def read_capped(request: Request) -> bytes:
 
 
 def number(text: str, field: str, least: int = 0, most: int = 10**18 - 1) -> int:
-    """``text`` of a query as a whole number within the bounds. Raises: Rejected."""
+    """Parse ``text`` of a query as a whole number within the bounds. Raises: Rejected."""
     if text.isascii() and text.isdigit() and len(text) <= len(str(most)) and least <= int(text) <= most:
         return int(text)
     raise Rejected("INVALID_REQUEST", f"{field} is a number from {least} to {most}")
@@ -129,7 +129,7 @@ def given_key(request: Request) -> str:
 
 
 def keyed(request: Request, verb: str, command: Once) -> Keyed | Once:
-    """``command`` under its key, if it has one, which counts within principal, agent and verb. Spec: INV-CR-1."""
+    """Wrap ``command`` in its idempotency key, if any. That counts per principal, agent and verb. Spec: INV-CR-1."""
     if not (key := given_key(request)):
         return command
     said = hashlib.sha256(request.scope[RAW]).hexdigest()
@@ -138,7 +138,7 @@ def keyed(request: Request, verb: str, command: Once) -> Keyed | Once:
 
 
 def drop_if_abandoned(request: Request) -> None:
-    """Raises: ClientDisconnect, if the hub that sent the request has stopped waiting for it.
+    """Drop a request for which the hub that sent it has stopped waiting. Raises: ClientDisconnect.
 
     Such a hub resets the connection and goes on without the answer. Its request can still be read, as when this hub
     wakes from sleep, and deciding it would tell holders of a refusal that stopped nobody.
@@ -155,6 +155,7 @@ def drop_if_abandoned(request: Request) -> None:
 
 
 async def disconnected(request: Request) -> None:
+    """Wait until the client closes the connection."""
     while (await request.receive())["type"] != "http.disconnect":
         pass
 
@@ -187,7 +188,7 @@ def admit(request: HTTPConnection, state: State, agent: str, now: float) -> None
 
 
 def in_order(services: Services, request: HTTPConnection, task: TaskKey) -> None:
-    """Raises: Rejected, where the hub that asks has asked something else for the task since."""
+    """Reject a hub's request that its later one for the task has overtaken. Raises: Rejected."""
     order, hub = header(request, b"synapse-order"), peer(request)
     if hub and order and (refusal := services.order.check(hub, task, order, services.hub.now())):
         raise Rejected.of(refusal)
@@ -203,7 +204,7 @@ def filters(services: Services, request: Request, *known: str) -> dict[str, str]
 
 
 def own_user(request: Request) -> None:
-    """Raises: Rejected, where another hub asks."""
+    """Reject a request of another hub. Raises: Rejected."""
     if peer(request):
         raise Rejected("NOT_AUTHORISED", "this is for the user of this hub")
 

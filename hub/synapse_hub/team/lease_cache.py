@@ -53,7 +53,7 @@ class OwnerClock(msgspec.Struct, frozen=True):
         return self.sent.after(passed - abs(passed) * CLOCK_DRIFT_SHARE)
 
     def translated(self, claim: Claim) -> Claim:
-        """``claim`` with its times by this hub's lease clock."""
+        """Convert the times of ``claim`` to this hub's lease clock."""
         granted, ends = (self.moment(at).lease for at in (claim.granted_at, claim.lease_expires_at))
         return msgspec.structs.replace(claim, granted_at=granted, lease_expires_at=ends)
 
@@ -215,7 +215,7 @@ class OwnerClaims:
     # ---- the feed ----
 
     def replace(self, index: ClaimIndex, seq: int, hub_id: str) -> list[Claim]:
-        """``index`` is all that is claimed at event ``seq``. Returned is what agents here held, and hold no more."""
+        """Replace the cache by a snapshot at event ``seq``. Returns what agents here held, and hold no more."""
         before = self._index
         if self.hub_id in ("", hub_id):
             for cached in before.by_task.values():

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import click
 
-from synapse_git.agents import agent_names, background_waits, ended_holders
+from synapse_git.agents import agent_tasks, background_waits, ended_holders
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
 from synapse_git.cli.common import output
@@ -21,7 +21,8 @@ _POLL_S = 2.0
 
 def reserve(context: Context, take: Callable[[], Answer], paths: Sequence[str], *, waits: bool) -> None:
     """Run `claim --for-edit`. ``take`` asks the hub for ``paths``. Raises: Refused, HubUnreachable."""
-    is_waiter = waits and agent_names.by_agent(context.env) and not ended_holders.has_ended(context.hub, context.agent)
+    has_hooks = agent_tasks.of(context.hub, context.agent) is not None
+    is_waiter = waits and has_hooks and not ended_holders.has_ended(context.hub, context.agent)
     reply = _await_grant(context, take, paths) if is_waiter else with_advice(context, take)
     granted = reply.document
     context.answer(reply.body, f"reserved {output.paths(granted)} for {granted['owner']} until it is committed")

@@ -71,15 +71,18 @@ class ApprovalBeforeCall:
         self.questions = [earlier.reason] if earlier and (earlier.allowed or (earlier.late and call.prompts)) else []
 
     def has_yes(self) -> bool:
+        """Has the person allowed an earlier attempt of this call?"""
         return self._earlier is not None and self._earlier.allowed
 
     def ask(self, question: str, for_agent: str) -> None:
+        """Add a question to the call's prompt. Raises: Objection, if the agent cannot show one."""
         if question not in self.questions:
             self.questions.append(question)
         self._for_agent[question] = for_agent
         self.refuse_unless_prompted()
 
     def require(self, questions: Sequence[str]) -> None:
+        """Add questions that an earlier yes covers only if it was to the same ones."""
         for question in questions:
             if not any(question in known for known in self.questions):
                 self.questions.append(question)
@@ -143,6 +146,7 @@ class ApprovalWithinCall:
         return any(not line.endswith((LASTING_YES, joint_questions.ENDING)) for line in self._approved_lines())
 
     def require(self, questions: Sequence[str]) -> None:
+        """Refuse unless the call has a yes to these questions. Raises: Objection."""
         if questions and not set(questions).issubset(self._approved_lines()):
             question = "\n".join(questions)
             raise Objection(f"{question}\n{pending_calls.refuse_running(self._env, self._agent, question)}")
@@ -151,5 +155,6 @@ class ApprovalWithinCall:
         return "\n".join(pending_calls.yes_reasons(self._env, self._agent)).splitlines()
 
     def ask(self, question: str, for_agent: str) -> None:
+        """Refuse unless the call has a yes. Raises: Objection."""
         if not self.has_yes():
             raise Objection(f"{for_agent}\n{pending_calls.refuse_running(self._env, self._agent, question)}")

@@ -180,7 +180,7 @@ class Sessions:
         return [name for name in self.in_checkout(root) if self._whereabouts.get(name, root) == root]
 
     def mark_ended(self, agent: str) -> AgentSession:
-        """``agent`` and its subagents are over. Returns the session as it was."""
+        """Record that ``agent`` and its subagents are over. Returns the session as it was."""
         session = self._known.pop(agent, AgentSession(agent))
         self._whereabouts.pop(agent, None)
         if session.id or _is_numbered(agent):

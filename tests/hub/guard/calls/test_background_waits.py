@@ -1,13 +1,17 @@
 """A refused Claude Code waits in the background, and goes on when the holder is done."""
 
 import re
+import signal
+import subprocess
 
 import pytest
 
 from synapse_git.client.hook_protocol import ATTENDED
+from tests.cli.waiting_claims import until_queued
 from tests.hub.team.hosts import pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
 FILE = "src/a.py"
@@ -112,6 +116,20 @@ def test_a_release_without_a_commit_ends_the_wait_too(agents):
 
     assert "finish your task" in wait.output()
     waiter.edit(FILE, "a = 1", "a = 2")
+
+
+def test_a_wait_that_times_out_or_is_interrupted_reserves_nothing(box, agents):
+    _, waiter = agents
+    box.done("synapse-git", "claim", "src", agent="ana")
+    command = [PROGRAMS / "synapse-git", "claim", "--for-edit", "--agent", waiter.name, FILE, "--wait"]
+    timed_out = box.run(*command, "1")
+    assert timed_out.code == 1 and "finish your task" in timed_out.err.splitlines()[-1]
+    with subprocess.Popen([*command, "60"], cwd=box.cwd, env=box.env) as process:
+        until_queued(box)
+        process.send_signal(signal.SIGINT)
+        assert process.wait(30) == 130
+    box.done("synapse-git", "release", agent="ana")
+    box.done("synapse-git", "claim", "src", agent="ben")
 
 
 def test_only_an_agent_that_will_be_woken_is_sent_to_the_background(box, agents):
