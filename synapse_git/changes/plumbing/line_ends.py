@@ -14,6 +14,9 @@ def candidates(checked_out: bytes, model: bytes | None, size: int) -> list[bytes
     """
     if b"\0" in checked_out or _LF not in checked_out:
         return [checked_out]
+    has_only_lf = _CRLF not in checked_out and _CRLF not in (model or b"")
+    if has_only_lf and size <= len(checked_out):  # every other candidate is longer
+        return [checked_out]
     plain = checked_out.replace(_CRLF, _LF)
     modelled = [_like(plain, model, end) for end in (None, _CRLF, _LF)] if model and _LF in model else []
     every = [*modelled, checked_out, plain, plain.replace(_LF, _CRLF)]

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import IntEnum
+from functools import cache
 from itertools import groupby, islice
 from typing import NamedTuple
 
@@ -125,9 +126,10 @@ def without_text(suspects: Iterable[Suspect]) -> Finding:
 def pieces(old: Sequence[bytes], new: Sequence[bytes], suspects: Sequence[Suspect]) -> list[Piece]:
     """The change from ``old`` to ``new`` in ascending pieces, each with who made it."""
     hunks = line_matching.hunks(old, new)
-    if sum(len(hunk.new) + hunk.end - hunk.start for hunk in hunks) > _MAX_LINES:
-        return [Piece(hunk, without_text(suspects)) for hunk in hunks]
-    change = _Change(old, hunks, suspects)
+    is_large = sum(len(hunk.new) + hunk.end - hunk.start for hunk in hunks) > _MAX_LINES
+    if is_large or not (change := _Change(old, hunks, suspects)).may_show_its_writer():
+        whole = without_text(suspects)
+        return [Piece(hunk, whole) for hunk in hunks]
     by_text = [piece for hunk in hunks for piece in change.by_text(hunk)]
     proven = [piece.finding for piece in by_text if piece.finding.evidence >= Evidence.WORDS]
     at_work = {suspect for finding in proven if len(finding.agents) == 1 for suspect in finding.suspects}
@@ -149,10 +151,18 @@ class _Change:
         self._old = old
         self._suspects = suspects
         self._with_text = [suspect for suspect in suspects if suspect.has_text]
+        self._hashed = cache(_hashed)
         # A line that has only moved or got another layout proves nothing, whoever quotes it.
-        self._removed = {_hashed(line) for hunk in hunks for line in old[hunk.start : hunk.end]}
-        self._added = {_hashed(line) for hunk in hunks for line in hunk.new}
+        self._removed = {self._hashed(line) for hunk in hunks for line in old[hunk.start : hunk.end]}
+        self._added = {self._hashed(line) for hunk in hunks for line in hunk.new}
         self._known_words: set[bytes] | None = None
+
+    def may_show_its_writer(self) -> bool:
+        """False if no word has changed and no step names the file, as when a script reformats a whole tree."""
+        is_named = any(
+            suspect.standing >= Evidence.MENTION or suspect.step.self_contained for suspect in self._suspects
+        )
+        return is_named or self._added != self._removed
 
     def by_text(self, hunk: Hunk) -> Iterator[Piece]:
         """One piece, unless the lines of ``hunk`` have several writers."""
@@ -184,8 +194,10 @@ class _Change:
 
         In a hunk that begins with a blank line, as appended functions do, blank lines go with the line below.
         """
-        lines = [*map(_hashed, hunk.new)]
+        lines = [*map(self._hashed, hunk.new)]
         telling = [index for index, line in enumerate(lines) if line and line not in self._removed]
+        if not telling:
+            return [None] * len(lines)
         above = [*map(_hashed, self._old[max(hunk.start - 1, 0) : hunk.start])]
         below = [*map(_hashed, self._old[hunk.end : hunk.end + 1])]
         scripts = [suspect for suspect in self._with_text if suspect.step.kind is not Kind.PROGRAM]
@@ -197,7 +209,7 @@ class _Change:
             quoting = ((script, lengths[index]) for script, lengths in zip(scripts, runs, strict=True))
             best = _best((script, _quote(script, length), length) for script, length in quoting if length >= least)
             findings[index] = best if best.evidence is Evidence.QUOTE else None
-        current = findings[telling[0]] if telling else None
+        current = findings[telling[0]]
         by_line = [current := findings.get(index, current) for index in range(len(lines))]
         if hunk.new and not hunk.new[0].strip():
             for index in reversed(range(len(lines) - 1)):
@@ -207,8 +219,8 @@ class _Change:
 
     def _unquoted(self, hunk: Hunk, at_work: Collection[Suspect] = ()) -> Finding:
         """By the words that have changed, and without text where those do not fit."""
-        old = _words(line for line in self._old[hunk.start : hunk.end] if _hashed(line) not in self._added)
-        new = _words(line for line in hunk.new if _hashed(line) not in self._removed)
+        old = _words(line for line in self._old[hunk.start : hunk.end] if self._hashed(line) not in self._added)
+        new = _words(line for line in hunk.new if self._hashed(line) not in self._removed)
         gained, gone = ({words.hashed([word]) for word in changed} for changed in (new - old, old - new))
         anchors = self._anchors(hunk, at_work)
 
@@ -236,13 +248,15 @@ class _Change:
 
         That decides where no word has changed, as with another operator, or a block that is cut out by its first line.
         """
+        scripts = (suspect for suspect in self._with_text if suspect.step.kind is Kind.SCRIPT)
+        naming = [script for script in scripts if script in at_work or _standing(script) >= Evidence.MENTION]
+        if not naming:
+            return Counter()
         lines = [*map(words.split, (*self._old[hunk.start : hunk.end], *hunk.new))]
         if not any(lines):
             lines = [*map(words.split, self._old[max(hunk.start - 2, 0) : hunk.end + 2])]
         pairs = (line[at : at + 2] for line in lines if line for at in range(max(len(line) - 1, 1)))
         anchors = {*map(words.hashed, islice(pairs, _MAX_ANCHORS))}
-        scripts = (suspect for suspect in self._with_text if suspect.step.kind is Kind.SCRIPT)
-        naming = (script for script in scripts if script in at_work or _standing(script) >= Evidence.MENTION)
         return Counter(script for script in naming for anchor in anchors if anchor in script.step.text)
 
     def _is_foreign(self, hunk: Hunk, suspect: Suspect) -> bool:

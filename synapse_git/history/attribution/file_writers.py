@@ -6,6 +6,8 @@ import math
 import os
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property
+from itertools import groupby
+from operator import attrgetter
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -204,8 +206,9 @@ class Inquiry:
             suspects = [suspect for suspect in suspects if not suspect.is_done]
         pieces = [self._unless_too_late(piece) for piece in evidence.pieces(old, new, suspects)]
         strongest: dict[tuple[tuple[str, ...], bool], Finding] = {}
-        for piece in sorted(pieces, key=lambda piece: piece.finding.evidence):
-            strongest[self._party(piece.finding)] = piece.finding
+        findings = sorted((piece.finding for piece in pieces), key=attrgetter("evidence"))
+        for finding, _ in groupby(findings):  # most pieces of a file have the same one
+            strongest[self._party(finding)] = finding
         if len(strongest) < 2:
             return [(next(iter(strongest.values()), self.whole()), new)]
         order = sorted(strongest)

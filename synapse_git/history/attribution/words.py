@@ -19,8 +19,11 @@ _WORD = re.compile(rb"[A-Z]?[a-z\x80-\xff]+|[A-Z]+(?![a-z])|[0-9]+")
 
 
 def split(text: bytes) -> list[bytes]:
-    decoded = _CODE_POINT.sub(lambda escape: chr(int(escape[1], 16)).encode(errors="replace"), text)
-    return [word.lower() for word in _WORD.findall(_ESCAPE.sub(b" ", decoded))]
+    """The words of ``text``, in lower case."""
+    if b"\\" in text:
+        decoded = _CODE_POINT.sub(lambda escape: chr(int(escape[1], 16)).encode(errors="replace"), text)
+        text = _ESCAPE.sub(b" ", decoded)
+    return list(map(bytes.lower, _WORD.findall(text)))
 
 
 def hashed(words: Iterable[bytes]) -> bytes:

@@ -46,6 +46,9 @@ class Line(NamedTuple):
         return self.touch_up is not None and line_order.overlap(self.touch_up.by, self.added_by)
 
 
+_UNMARKED = Line(b"")[1:]
+
+
 class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
     """A change of ``owners`` that is not in the file any more: the fingerprints of the lines it added and removed.
 
@@ -168,6 +171,8 @@ def write(
     ``hunks``: the exact places of the change, if they are known. Among equal lines a diff can only guess them.
     """
     may_realign = hunks is None
+    if may_realign and all(line[1:] == _UNMARKED for line in lines):
+        return _realigned(_first_change(lines, texts))
     line_by_adders = {line.added_by: line for line in lines if line.added_by}
     if hunks is None and any(_is_foreign(line, writer) for line in line_by_adders.values()):
         hunks = line_matching.reindenting_hunks(current(lines), texts)
@@ -213,6 +218,41 @@ def write(
         result = _with_crossings(result, new_touch_ups)
     result, cancelled = _realigned(result) if may_realign else (result, [])
     return Written(result, undone if exact else undone + cancelled)
+
+
+def _first_change(head: Sequence[Line], texts: Sequence[bytes]) -> list[Line]:
+    """The quick way of `write` for a file that is as HEAD has it. With no owners to follow, a diff tells all."""
+    old = current(head)
+    result: list[Line] = []
+    done = 0
+    for start, end, new in line_matching.hunks(old, texts):
+        result += head[done:start]
+        for text in old[start:end]:
+            result.append(Line(text, NOBODY, FRESH))
+        for text in new:
+            result.append(Line(text, FRESH))
+        done = end
+    result += head[done:]
+    return result
+
+
+def back_to_head(lines: Iterable[Line]) -> Written:
+    """The file without any uncommitted change, and those changes hunk by hunk. Unlike `write`, it needs no diff."""
+    head: list[Line] = []
+    undone: list[Undone] = []
+    for has_changed, group in groupby(lines, is_changed):
+        if not has_changed:
+            head += group
+            continue
+        added, removed = [], []
+        for line in group:
+            if not line.added_by:
+                head.append(Line(line.text))
+                removed.append((line.removed_by, line.text))
+            elif not line.removed_by:
+                added.append(line)
+        undone += _grouped(added, removed)
+    return Written(head, undone)
 
 
 def _mark_only_deleted(lines: list[Line]) -> None:
@@ -316,7 +356,10 @@ def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] =
         if not marks >= FRESH:
             return marks
         waiting = earlier.get(fingerprint(text)) if earlier else None
-        return marks - FRESH | (waiting.pop(0) if waiting else writers)
+        heirs = waiting.pop(0) if waiting else writers
+        if marks == FRESH:
+            return heirs  # a set for each line would take more memory than the line
+        return marks - FRESH | heirs
 
     def settled(line: Line) -> Line:
         if not (line.added_by >= FRESH or line.removed_by >= FRESH):
@@ -324,7 +367,7 @@ def settle(lines: Iterable[Line], writers: Writers, returned: Iterable[Undone] =
         if corrections and line.added_by >= FRESH:
             line = line._replace(corrects=corrections.get(fingerprint(line.text), line.corrects))
         added_by = owned(line.added_by, line.text, adders)
-        return line._replace(added_by=added_by, removed_by=owned(line.removed_by, line.text, removers))
+        return Line(line.text, added_by, owned(line.removed_by, line.text, removers), *line[3:])
 
     return [settled(line) if line.added_by or line.removed_by else line for line in lines]
 

@@ -160,6 +160,10 @@ def _step(
         return file_owners.shared(owned)
     owners = one.old.ownership.owners if one.old else NOBODY
     is_shared = any(not owner.overlaps(cause.writer) for owner in owners)
+    is_at_same_head = one.clean and one.old is not None and one.old.base == one.base_key
+    if cause.undoes_since and is_at_same_head and new.texts and owned.lines and not (is_shared or owned.whole):
+        lines, undone = line_owners.back_to_head(owned.lines)  # the usual undo, perhaps of thousands of files
+        return Step(Owned(lines), _without_markers(undone, old))
     moved = renames.committed_lines(one.path, one.old) if is_shared and one.old and new.texts else ()
     judge_swap = names.by(cause.writer, one.path)
     writer = cause.writer

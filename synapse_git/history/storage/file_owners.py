@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import lru_cache
 from itertools import groupby
 from operator import itemgetter
 from typing import NamedTuple
 
 import msgspec
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
@@ -211,6 +212,18 @@ class Run(msgspec.Struct, frozen=True, omit_defaults=True):
     corrects: Writers = NOBODY
     is_only_deleted: bool = False
 
+    def __post_init__(self) -> None:
+        # Decoding gives each run its own copy of its writers, which takes five times the memory of the run.
+        if self.added_by:
+            force_setattr(self, "added_by", _interned(self.added_by))
+        if self.removed_by:
+            force_setattr(self, "removed_by", _interned(self.removed_by))
+
+
+@lru_cache(maxsize=256)
+def _interned(writers: Writers) -> Writers:
+    return writers
+
 
 class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
     """`Owned` without the file's text."""
@@ -232,7 +245,9 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def owners(self) -> Writers:
-        return self.whole.union(*(marks for run in self.runs or () for marks in (run.added_by, run.removed_by)))
+        """Everybody who has an uncommitted change in the file."""
+        runs = self.runs or ()
+        return self.whole.union(*{run.added_by for run in runs}, *{run.removed_by for run in runs})
 
     @property
     def is_provisional(self) -> bool:
@@ -248,8 +263,11 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         at = 0
         for run in self.runs:
             run_texts = run.texts or texts[at : at + run.count]
-            model = Line(b"", run.added_by, run.removed_by, run.touch_up, run.corrects, run.is_only_deleted)
-            lines += line_owners.marked_like(model, run_texts)
+            first = Line(run_texts[0], run.added_by, run.removed_by, run.touch_up, run.corrects, run.is_only_deleted)
+            if run.count == 1:  # most runs are, and `marked_like` pays off only for longer ones
+                lines.append(first)
+            else:
+                lines += line_owners.marked_like(first, run_texts)
             at += 0 if run.texts else run.count
         return Owned(lines, self.whole)
 

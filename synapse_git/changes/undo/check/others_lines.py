@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cache
 
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import Step
 from synapse_git.changes.undo.request import Left, Request
-from synapse_git.changes.work.checkout_work import Work, names_of
+from synapse_git.changes.work.checkout_work import FileWork, Work, names_of
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line
@@ -20,24 +21,38 @@ from synapse_git.history.lines.writers import YOU, Writers
 
 def lost(work: Work, request: Request, draft: Draft) -> Iterator[Left]:
     """An obstacle for each file that would lose such a line. One that goes back to another file is not lost."""
-    remaining = Counter[bytes]()
-    for step in draft.steps.values():
-        content = step.target.content if step.target else None
-        remaining.update(map(fingerprint, line_matching.split(content or b"")))
+    remaining = cache(lambda: _remaining_lines(draft))
     taken_along = {part.path: set(map(bytes.rstrip, part.taken_along)) for part in draft.parts}
     refused = {obstacle.path for obstacle in draft.obstacles}
     for path in sorted(draft.steps.keys() - refused):
         file = work.file(path)
-        lines = file.owned.lines if file and not file.is_filtered else None
-        if lines and file and draft.steps[path].is_committed and file.renamed_from:
+        if file is None or _is_all_chosen(file, draft.steps[path], request) or file.is_filtered:
+            continue
+        lines = file.owned.lines
+        if lines and draft.steps[path].is_committed and file.renamed_from:
             lines = file.against(file.renamed_from).lines  # a rename does not make committed lines the mover's
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
             if line.text.rstrip() in taken_along.get(path, ()):
                 continue
-            if _is_others(line, request) and not remaining[fingerprint(line.text)]:
+            if _is_others(line, request) and fingerprint(line.text) not in remaining():
                 yield Left(path, "shared", names_of(line.added_by), number)
                 break
+
+
+def _is_all_chosen(file: FileWork, step: Step, request: Request) -> bool:
+    """Has nobody else a line in the file? This spares most files the search, and a call of Git."""
+    if step.is_committed and file.renamed_from:
+        return False
+    return all(request.selects(owner) and not owner.is_doubtful for owner in file.owners)
+
+
+def _remaining_lines(draft: Draft) -> set[bytes]:
+    remaining = set[bytes]()
+    for step in draft.steps.values():
+        if step.target and step.target.content:
+            remaining.update(map(fingerprint, line_matching.split(step.target.content)))
+    return remaining
 
 
 def persons_at_stake(work: Work, request: Request, steps: Sequence[Step]) -> list[str]:

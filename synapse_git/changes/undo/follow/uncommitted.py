@@ -82,11 +82,13 @@ class Uncommitted:
         own, is_same = self._own, self._versions.is_same
         if is_same(version, since) or is_same(own[0].before, own[-1].after):
             return False
+        was_stashed = any(change.stored and change.stored.entry.kind is EntryKind.STASH for change in own)
+        if not was_stashed and is_same(version, own[-1].after):
+            return True
         net = Counter[bytes]()
         for change in own:
             net.update(self._texts(change.after))
             net.subtract(self._texts(change.before))
-        was_stashed = any(change.stored and change.stored.entry.kind is EntryKind.STASH for change in own)
         if was_stashed and not any(net.values()):
             return False
         old, new = self._texts(since), self._texts(version)

@@ -19,6 +19,8 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 def given_to_turns(lines: Sequence[Line], strip: Strip, written: bytes) -> list[Line]:
     """The same lines, some with other owners. ``written``: the file as the turns left it, before anybody else wrote."""
     result = list(lines)
+    if not strip(line_owners.owners(lines)):
+        return result  # nobody else has written here
     for indexes in separation.blocks(lines):
         block = lines[indexes.start : indexes.stop]
         owners = line_owners.owners(block)
@@ -33,6 +35,8 @@ def given_to_turns(lines: Sequence[Line], strip: Strip, written: bytes) -> list[
 
 def with_new_indentation(lines: Sequence[Line], strip: Strip) -> list[Line]:
     """If somebody has indented the whole file anew, repeat that on the lines that the undo brings back."""
+    if not strip(line_owners.owners(lines)):
+        return list(lines)
     models = _reindented(lines, strip)
     result = []
     for line in lines:

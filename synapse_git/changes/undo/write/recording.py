@@ -76,9 +76,11 @@ def record(
 
 def with_exact_owners(work: Work, step: Step, file: FileWork | None, request: Request, cause: Cause) -> Step:
     """The undo of turns knows where it changes the file, but not whose the other lines are."""
-    lines = file.owned.lines if file and not file.origin else None
     is_exact = step.places or (step.is_committed and step.target and undo_steps.is_text(step.target))
-    if step.owned or not (is_exact and step.target and file and lines):
+    if step.owned or not (is_exact and step.target and file):
+        return step
+    lines = file.owned.lines
+    if file.origin or not lines:
         return step
     content = step.target.content or b""
     texts = line_matching.split(content.replace(b"\r\n", b"\n") if file.state.stored else content)

@@ -185,9 +185,10 @@ class GitReturns:
             return
         if reading.old:
             is_carried = reading.old.base != reading.base_key and not any(_fresh(draft))
-        else:  # the commits have renamed the file
-            has_new_lines = not file_owners.settle(draft.owned, FRESH, draft.returned).owners.isdisjoint(FRESH)
-            is_carried = bool(reading.base) and self._old_head != self._head and not has_new_lines
+        elif reading.base and self._old_head != self._head:  # the commits have renamed the file
+            is_carried = file_owners.settle(draft.owned, FRESH, draft.returned).owners.isdisjoint(FRESH)
+        else:
+            return
         if is_carried and not self.head_path.has_commit:
             _credit_git(draft)
 

@@ -303,7 +303,10 @@ class Reader:
         """None if HEAD has no file there, or a very large one."""
         if one.base is None or one.base.mode == GITLINK:
             return None
-        return self._tree.objects.read(one.base.id, HISTORY_MAX_FILE_BYTES)
+        content = self._tree.objects.read(one.base.id, HISTORY_MAX_FILE_BYTES)
+        if content:
+            self._tree.objects.cache(one.base.id, content)  # the next stage of the pass asks again
+        return content
 
 
 def _is_still_unsettled(one: Reading) -> bool:
