@@ -10,14 +10,16 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
-from synapse_git.languages.source import Mention, Role
+from synapse_git.languages.source import Mention, Role, Source
 
 if TYPE_CHECKING:
     from synapse_git.changes.dividing.imports import CutImports
 
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
+_TOP_LEVEL = re.compile(rb"^(?=\w)", re.MULTILINE)
 # Here the files of a package see each other's names without an import.
 _PACKAGE_SCOPED = ("Go", "Java")
 _STAR_IMPORT = re.compile(rb"\bimport \*\s*(#|$)|::\*;", re.MULTILINE)
@@ -29,6 +31,8 @@ _COMMON_MEMBERS = re.compile(
 )
 # Such an import is the project's own even if it is not resolved: a bundler may define the alias.
 _PROJECT_PATHS = (".", "@/", "~/", "#", "$lib/")
+# A version keeps its syntax tree, which takes many times the memory of its text.
+_MAX_KEPT_TREES = 20
 _DEFINING = (Role.BINDS, Role.OFFERS)
 
 
@@ -41,7 +45,7 @@ class _Lost(NamedTuple):
 
 
 def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Tie]:
-    """``cuts``: all changed files. Raises: CheckoutError."""
+    """Find the uses of names whose definitions would be missing. ``cuts``: all changed files. Raises: CheckoutError."""
     imports = cache(partial(_read_imports, tree, cuts))
     by_family = defaultdict[str, list[Cut]](list)
     for cut in cuts:
@@ -93,16 +97,25 @@ class _Family:
         self._cuts = cuts
         self._is_package_scoped = is_package_scoped
         self._dropped = {cut.path: _dropped_words(cut) for cut in cuts}
-        self._brought = {cut.path: words_at(cut, _brought_lines(cut)) for cut in cuts}
-        self._suspects = set[str]().union(*self._dropped.values()) & set[str]().union(*self._brought.values())
+        self._brought = _words_at_risk(cuts, set[str]().union(*self._dropped.values()))
+        self._suspects = set[str]().union(*self._brought.values())
         self._mentions: dict[int, dict[str, list[Mention]]] = {}
+        self._by_module = defaultdict[str, list[Cut]](list)
+        self._by_directory = defaultdict[str, list[Cut]](list)
+        for cut in cuts:
+            for module in _module_names(cut):
+                self._by_module[module].append(cut)
+            for directory in set(cut.path.split("/")[:-1]):
+                self._by_directory[directory].append(cut)
 
     def ties(self) -> Iterator[Tie]:
         for cut in self._cuts:
-            if not self._brought[cut.path] & self._suspects:
+            if not self._brought[cut.path]:
                 continue
             brought = set(_brought_lines(cut))
-            for mentions in self._in(cut.result).values():
+            for name, mentions in self._in(cut.result).items():
+                if _is_rewound(cut) and _word_of(name) not in self._brought[cut.path]:
+                    continue
                 uses = [use for use in mentions if cut.result.indexes[use.row] in brought]
                 if tie := self._first_tie(cut, uses):
                     yield tie
@@ -155,11 +168,10 @@ class _Family:
 
     def _lost_by_file_name(self, cut: Cut, use: Mention) -> _Lost | None:
         """Match an import that is not resolved by its last part, with a file or a directory."""
-        others = [other for other in self._cuts if other is not cut]
-        modules = [other for other in others if use.module in _module_names(other)]
+        modules = [other for other in self._by_module[use.module] if other is not cut]
         if lost := self._lost_in(modules, use.name, _DEFINING) or self._lost_in(modules, use.name, (Role.EXPORTS,)):
             return lost
-        inside = [other for other in others if use.module in other.path.split("/")[:-1]]
+        inside = [other for other in self._by_directory[use.module] if other is not cut]
         return self._lost_in([*modules, *inside], use.name, (Role.OFFERS,))
 
     def _lost_member(self, name: str) -> _Lost | None:
@@ -179,7 +191,8 @@ class _Family:
                 continue
             for version in (cut.whole, cut.base):
                 if definition := self._defines(version, name, roles):
-                    if any(self._may_define(other.result, name, roles) for other in cuts):
+                    # Mostly the same file still has it, and then no other has to be parsed.
+                    if any(self._may_define(other.result, name, roles) for other in (cut, *cuts)):
                         return None
                     index = version.indexes[definition.row]
                     if any(index in error for error in cut.result.errors):  # it is still there, but unreadable
@@ -198,12 +211,11 @@ class _Family:
         return self._lost_file(use.name)
 
     def _lost_file(self, name: str) -> _Lost | None:
-        if any(cut.paths.result and parsers.module_name(cut.paths.result) == name for cut in self._cuts):
+        cuts = self._by_module[name]
+        if not cuts or any(cut.paths.result and parsers.module_name(cut.paths.result) == name for cut in cuts):
             return None
-        for cut in self._cuts:
-            if name in _module_names(cut):
-                return _Lost(cut, None, bool(cut.paths.whole) and parsers.module_name(cut.paths.whole) == name)
-        return None
+        present_path = cuts[0].paths.whole
+        return _Lost(cuts[0], None, bool(present_path) and parsers.module_name(present_path) == name)
 
     def _is_offered(self, name: str) -> bool:
         return any(self._may_define(cut.result, name, (Role.OFFERS,)) for cut in self._cuts)
@@ -219,10 +231,15 @@ class _Family:
     def _in(self, version: Version) -> dict[str, list[Mention]]:
         if id(version) not in self._mentions:
             by_name = defaultdict[str, list[Mention]](list)
-            for mention in version.source.mentions(self._suspects) if version.path else ():
+            for mention in self._parse(version).mentions(self._suspects) if version.path else ():
                 by_name[mention.name].append(mention)
             self._mentions[id(version)] = by_name
         return self._mentions[id(version)]
+
+    def _parse(self, version: Version) -> Source:
+        if len(self._mentions) < _MAX_KEPT_TREES:
+            return version.source
+        return parsers.source(version.path, version.content)
 
 
 def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Tie:
@@ -242,8 +259,44 @@ def _brought_lines(cut: Cut) -> Iterator[int]:
             yield index
 
 
+def _words_at_risk(cuts: Sequence[Cut], dropped: set[str]) -> dict[str, set[str]]:
+    """By path, the words of `_brought_lines` that may lose their definition. Only files with such words are parsed."""
+    removed = set[str]()
+    for cut in cuts:
+        if not _is_rewound(cut):
+            removed |= _removed_words(cut)
+    at_risk = {}
+    for cut in cuts:
+        # A version from before the undone changes needs none of their names, only those that others have removed.
+        lost = removed if _is_rewound(cut) else dropped
+        at_risk[cut.path] = lost and words_at(cut, _brought_lines(cut)) & lost
+    return at_risk
+
+
+def _is_rewound(cut: Cut) -> bool:
+    return cut.is_earlier and not cut.may_depend
+
+
+def _removed_words(cut: Cut) -> set[str]:
+    """The part of `_dropped_words` that the file may lack already, through changes which stay."""
+    removed = (index for index, line in enumerate(cut.lines) if line.removed_by and not cut.selection.kept[index])
+    words = words_at(cut, removed)
+    if len({*cut.paths}) > 1:
+        words |= _module_words(cut)
+    return words
+
+
+def _without_layout(content: bytes) -> bytes:
+    """The text without what a formatter changes. Whether a line is at the top level still shows."""
+    text = line_matching.unwrapped(_TOP_LEVEL.sub(b"\0", content))
+    return text.replace(b'""', b"")  # adjacent strings may have been joined
+
+
 def _dropped_words(cut: Cut) -> set[str]:
     """The words of the lines that the result lacks, and the file's name if that is not the same everywhere."""
+    present = b"".join(line_owners.current(cut.lines))
+    if _without_layout(cut.content) == _without_layout(present) and _words_in(cut.content) >= _words_in(present):
+        return _removed_words(cut)  # only formatting is left out, which defines no name
     words = words_at(cut, (index for index, is_kept in enumerate(cut.selection.kept) if not is_kept))
     if len({*cut.paths}) > 1:
         words |= _module_words(cut)
@@ -259,6 +312,7 @@ def _module_names(cut: Cut) -> set[str]:
 
 
 def words_at(cut: Cut, indexes: Iterable[int]) -> set[str]:
+    """The words in these lines of ``cut``."""
     return _words_in(b" ".join(cut.lines[index].text for index in indexes))
 
 
