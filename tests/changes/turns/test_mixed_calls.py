@@ -178,3 +178,25 @@ def test_your_removal_is_in_the_stash_after_one_call_has_stashed_and_formatted(b
     assert (clone.in_turn(), clone.shown("you")) == (["+FEATURE", "-FEATURE"], ["+NOTES"])
     box.done("synapse-git", "undo", "--last")
     assert box.done("git", "diff") == ""
+
+
+@pytest.mark.parametrize("then", ["mv long moved", "rm long"])
+def test_a_file_that_one_call_stashes_and_then_removes_comes_back_with_the_undo(box, repo, then):
+    clone = Clone(box)
+    clone.turn(f"git stash -q && {then}")
+    box.done("synapse-git", "undo", "--last")
+    assert box.done("git", "status", "--porcelain").split() == ["??", "notes"]
+    clone.sh("git stash pop -q")
+    assert clone.shown("you") == ["+MINE", "+NOTES"]
+
+
+def test_your_deletion_during_a_build_is_no_pop_of_an_equal_one_in_the_stash(box, repo):
+    clone = Clone(box)
+    clone.sh("git checkout -q long")
+    delete = "sed -i.bak /FEATURE/d long; rm long.bak"
+    clone.turn(delete, "git stash -q")
+    clone.sh("sleep 0.1; git add notes; sleep 0.1")  # the index is newer than the stash, as it is after a pop
+    with clone.agent.calling("Bash", command="cargo build"):
+        clone.sh(delete)
+    assert clone.shown(clone.agent.name) == []
+    assert clone.shown(f"{clone.agent.name} or you") == ["-FEATURE"]

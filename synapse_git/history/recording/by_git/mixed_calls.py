@@ -6,6 +6,7 @@ neither works, the change is doubtful, so that no undo takes Git's lines for the
 
 from __future__ import annotations
 
+import dataclasses
 import os
 import stat
 from collections import Counter
@@ -92,6 +93,8 @@ class MixedCalls:
         content = self._tree.objects.read(result.id, HISTORY_MAX_FILE_BYTES)
         if content is None or content == reading.stored:
             return None
+        if reading.old and not reading.mode:
+            reading = dataclasses.replace(reading, mode=reading.old.copy.mode)
         return shares.with_content(reading, content), by_git
 
     def _was_stashed(self, reading: Reading, cause: Cause) -> bool:
@@ -100,18 +103,30 @@ class MixedCalls:
         may_stash_and_write = cause.began and not cause.exact and cause.kind in (CallKind.TYPES, CallKind.UNKNOWN)
         if not may_stash_and_write or old is None or old.base != reading.base_key:
             return False
+        is_plain_deletion = not (reading.mode or reading.clean) and stat.S_ISREG(old.copy.mode) and not old.stored
         dropped = self._stashes.dropped_since(cause.began)
         for entry, seen in self._stashes.recent():
-            if seen < cause.began or entry.id in dropped or not _is_plain(reading):
+            if seen < cause.began or entry.id in dropped or not (is_plain_deletion or _is_plain(reading)):
                 continue
             # With --keep-index or with paths, an entry also has staged changes that stay in the file.
             was_staged = objects.entry(entry.staged, reading.path) != reading.base
             stashed = self._content(objects.entry(entry.id, reading.path))
             if not was_staged and stashed.blob == (old.stored or old.copy.blob):
                 # The entry may be another worktree's, or made by `git stash create`, which leaves the file.
-                added = _parts(stashed) - _parts(self._content(reading.base))
-                still_added = _parts(content_of(reading.stored, reading.mode)) - _parts(self._content(reading.base))
-                return reading.blob != old.copy.blob and not added & still_added
+                return not self._is_still_there(reading, old.copy.blob, stashed)
+        return False
+
+    def _is_still_there(self, reading: Reading, blob: str, stashed: Content) -> bool:
+        """Has the file the stashed changes? If it is gone, any file of this pass may be it under a new name."""
+        in_head = _parts(self._content(reading.base))
+        added = _parts(stashed) - in_head
+        successors = [reading] if reading.mode else self._readings.values()
+        for successor in successors:
+            if successor.clean and successor is not reading:
+                continue
+            still_added = _parts(content_of(successor.stored, successor.mode)) - in_head
+            if successor.blob == blob or added & still_added:
+                return True
         return False
 
     def _popped(self, reading: Reading, cause: Cause) -> TreeEntry | None:

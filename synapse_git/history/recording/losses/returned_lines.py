@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
 from synapse_git.history.lines import line_matching, line_owners, same_file
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Undone
@@ -302,6 +303,7 @@ def is_typed_over_stash(tree: WorkingTree, draft: Draft, change: Sequence[Undone
         return False
     # A patch or an editor's undo brings several lines back without the index.
     is_by_hand = cause.quoted or not draft.reading.mode or _is_one_line(change)
+    since = max(since, cause.began - CLOCK_STEP_S)  # a pop before the call would be on record already
     return is_by_hand and not tree.index_was_written(since=min(since, draft.reading.changed_at))
 
 
