@@ -38,6 +38,7 @@ MEASURES = (
     "history",
     "turns",
     "undo",
+    "typed",
     "many_files",
     "view",
     "page",
