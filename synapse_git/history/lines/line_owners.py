@@ -676,6 +676,9 @@ class _Segment:
         below = (lines[index] for index in range(self.high, len(lines)))
         leaving = {index: self.old[index] for index in self.leaving}
         arriving = {index: self.new[index] for index in self.arriving}
+        if not leaving and not any(map(line_matching.indentation, arriving.values())):
+            # Such a line continues no block, so a blank one below, perhaps a formatter's, does not enclose it.
+            below = (line for line in below if line.text.strip())
         found = line_corrections.find(leaving, arriving, line_corrections.enclosing_agents(above, below))
         self._corrections = found._replace(added=self._corrections.added | found.added)
 
