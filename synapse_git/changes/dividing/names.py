@@ -100,6 +100,7 @@ class _Family:
         self._brought = _words_at_risk(cuts, set[str]().union(*self._dropped.values()))
         self._suspects = set[str]().union(*self._brought.values())
         self._mentions: dict[int, dict[str, list[Mention]]] = {}
+        self._lost_members: dict[str, _Lost | None] = {}
         self._by_module = defaultdict[str, list[Cut]](list)
         self._by_directory = defaultdict[str, list[Cut]](list)
         for cut in cuts:
@@ -175,6 +176,12 @@ class _Family:
         return self._lost_in([*modules, *inside], use.name, (Role.OFFERS,))
 
     def _lost_member(self, name: str) -> _Lost | None:
+        """The search goes through all files, and has the same result for each that asks."""
+        if name not in self._lost_members:
+            self._lost_members[name] = self._find_lost_member(name)
+        return self._lost_members[name]
+
+    def _find_lost_member(self, name: str) -> _Lost | None:
         lost = self._lost_in(self._cuts, name, (Role.OFFERS,))
         if lost is None or not lost.is_in_whole:
             return lost
