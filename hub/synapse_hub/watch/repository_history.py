@@ -38,7 +38,10 @@ Publish = Callable[["RepositoryHistory", WatchedCheckout], bool]
 
 
 class RepositoryHistory:
-    """Safe for several threads. ``publish``: see `watched_checkout.Owner`. Methods may raise `CheckoutError`."""
+    """Records all checkouts of one repository.
+
+    Safe for several threads. ``publish``: see `watched_checkout.Owner`. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, common_dir: str, store: Store, earlier: EarlierOwners, publish: Publish) -> None:
         self.common_dir = common_dir
@@ -58,6 +61,7 @@ class RepositoryHistory:
         self._discovery_due = 0.0
 
     def checkouts(self) -> list[WatchedCheckout]:
+        """The checkouts that are known so far."""
         with self._lock:
             return list(self._checkouts.values())
 
@@ -67,11 +71,12 @@ class RepositoryHistory:
         return [one.root for one in self.checkouts() if one.recorder.tree.objects is own_objects]
 
     def started(self, root: str) -> WatchedCheckout | None:
-        """Takes no lock, so the event loop may ask."""
+        """The checkout at ``root``, if it is being watched. Takes no lock, so the event loop may ask."""
         found = self._checkouts.get(root)
         return found if found and found.is_started else None
 
     def checkout(self, here: Checkout) -> WatchedCheckout:
+        """The watcher of ``here``, which is created if there is none."""
         return self._at(here.root, here.git_dir)
 
     def sync(self, named: Mapping[str, Collection[str]], *, thorough: bool = False) -> None:
@@ -159,6 +164,7 @@ class RepositoryHistory:
             self._close_orphaned_calls()
 
     def close(self) -> None:
+        """Stop watching, and close the store."""
         for one in self.checkouts():
             with suppress(CheckoutError):
                 one.beat()
@@ -170,6 +176,7 @@ class RepositoryHistory:
     # ---- for its checkouts ----
 
     def cause_of(self, checkout: WatchedCheckout, reading: Reading) -> Cause:
+        """Find out who has changed a file."""
         tree = checkout.recorder.tree
         if tree.full(reading.path) in self._restoring:
             return Cause(reason="restored", restores=True)
@@ -184,12 +191,15 @@ class RepositoryHistory:
         return cause
 
     def before_recording(self) -> None:
+        """Notice which background jobs have ended."""
         self.calls.poll_jobs()
 
     def after_recording(self, began: float) -> None:
+        """Correct the writers of a pass for the calls that were confirmed or closed during it."""
         self.calls.settle_decided_since(began)
 
     def publish(self, checkout: WatchedCheckout) -> bool:
+        """Pass on what was recorded. False if that has to wait."""
         return self._publish(self, checkout)
 
     # ---- which checkouts there are ----
@@ -202,6 +212,7 @@ class RepositoryHistory:
                     yield from self.with_submodules(self._at(root, git_dir))
 
     def with_submodules(self, one: WatchedCheckout) -> Iterator[WatchedCheckout]:
+        """A checkout and, recursively, its submodules."""
         yield one
         for root in map(one.recorder.tree.full, one.recorder.tree.submodules()):
             if not os.path.islink(root):

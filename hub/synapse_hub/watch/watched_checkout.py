@@ -49,20 +49,23 @@ log = logging.getLogger("synapse_hub")
 class Owner(Protocol):
     """What a checkout needs of its repository."""
 
-    def before_recording(self) -> None: ...
+    def before_recording(self) -> None:
+        """Prepare for a pass of the recorder."""
 
     def after_recording(self, began: float) -> None:
-        """``began``: the monotonic time before `before_recording`."""
+        """Finish a pass. ``began``: the monotonic time before `before_recording`."""
 
-    def cause_of(self, checkout: WatchedCheckout, reading: Reading) -> Cause: ...
+    def cause_of(self, checkout: WatchedCheckout, reading: Reading) -> Cause:
+        """Find out who has changed a file."""
 
     def publish(self, checkout: WatchedCheckout) -> bool:
         """Pass on what was recorded. False if that has to wait."""
 
 
 class WatchedCheckout:
-    """``synced_at``: when the last complete sync began. ``edits``: changes that are not published yet, by path.
+    """Watches one checkout, and records its changes.
 
+    ``synced_at``: when the last complete sync began. ``edits``: changes that are not published yet, by path.
     ``named``: paths that an agent has called by name for its commit. ``version`` grows with each change.
     ``lost_files``: in how many files work was lost lately.
     """
@@ -97,6 +100,7 @@ class WatchedCheckout:
 
     @property
     def is_started(self) -> bool:
+        """Has watching begun?"""
         return self._events is not None
 
     @property
@@ -117,6 +121,7 @@ class WatchedCheckout:
         return self._failure or (self._shared_mount and shared_mounts.warning(self._shared_mount))
 
     def start(self) -> None:
+        """Begin to watch, unless that is done already."""
         with self.lock:
             if self._events is None and not self._closed.is_set():
                 self._clean_up_after_crash()
@@ -133,12 +138,14 @@ class WatchedCheckout:
             index.repair(self.recorder.tree)
 
     def close(self) -> None:
+        """Stop watching."""
         self._closed.set()
         self._news.set()
         if self._events:
             self._events.close()
 
     def wake(self) -> None:
+        """Make the background thread record and publish soon."""
         self._news.set()
 
     def note_tip(self, *, is_committing: bool = False) -> None:
@@ -357,7 +364,7 @@ class WatchedCheckout:
         return min(_HEARTBEAT_S, max(self._scan_due - time.monotonic(), _HELD_RETRY_S))
 
     def copy_what_is_due(self) -> bool:
-        """Has that made progress?"""
+        """Copy one batch of the files that earlier passes have put off. Has that made progress?"""
         with self.lock:
             due = self.recorder.due()
             if due:

@@ -25,6 +25,7 @@ def candidates(checked_out: bytes, model: bytes | None, size: int) -> list[bytes
 
 
 def are_all_that_differs(text: bytes, other: bytes) -> bool:
+    """Are the two texts equal, apart from their line ends?"""
     return text.replace(_CRLF, _LF) == other.replace(_CRLF, _LF)
 
 

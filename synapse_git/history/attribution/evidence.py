@@ -78,8 +78,9 @@ class Suspect(NamedTuple):
 
 
 class Finding(NamedTuple):
-    """``suspects``: all that fit equally well; none if no step has written the lines.
+    """Who may have written some lines, and on what evidence.
 
+    ``suspects``: all that fit equally well; none if no step has written the lines.
     ``is_whole_edit``: the one suspect has made the edit that its text describes, though no new word shows it.
     """
 
@@ -89,10 +90,13 @@ class Finding(NamedTuple):
 
     @property
     def agents(self) -> tuple[str, ...]:
+        """The suspects' agents, sorted."""
         return tuple(sorted({suspect.agent for suspect in self.suspects}))
 
 
 class Piece(NamedTuple):
+    """A part of a change, with who made it."""
+
     hunk: Hunk
     finding: Finding
 

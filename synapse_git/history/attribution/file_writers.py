@@ -34,14 +34,18 @@ _LATE_EDIT_S = 5.0
 
 
 class Worktree(NamedTuple):
-    """``root``: its top directory. ``made_at``: when Git made it, 0 for the main one."""
+    """The worktree in which a file has changed.
+
+    ``root``: its top directory. ``made_at``: when Git made it, 0 for the main one.
+    """
 
     root: str = ""
     made_at: float = 0.0
 
     def is_in(self, scope: Scope | None, began: float = math.inf) -> bool:
-        """``began``: when the call began. One whose operands are not known may have made the worktree since.
+        """Can a call with this scope write here?
 
+        ``began``: when the call began. One whose operands are not known may have made the worktree since.
         Records of earlier releases have no scope, and count everywhere.
         """
         if scope is None or os.fsencode(self.root) in scope.roots:
@@ -80,6 +84,7 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def may_stray(self) -> bool:
+        """May it destroy work in worktrees outside of its scope?"""
         return self.scope is not None and self.scope.may_stray
 
 
@@ -94,6 +99,7 @@ class Job(NamedTuple):
     ended: float = 0.0
 
     def wrote(self, changed: Changed) -> bool:
+        """Can the job have made this change?"""
         at = changed.at
         if at < self.call.began - CLOCK_STEP_S or (self.ended and at > self.ended):
             return False
@@ -107,6 +113,7 @@ class Job(NamedTuple):
         return as_it_ends or _is_in_window(at, self.windows)
 
     def follows_edit(self, at: float) -> bool:
+        """Is that time shortly after an edit of its agent?"""
         return _is_in_window(at, self.windows[1:])
 
 
@@ -147,6 +154,7 @@ class Changed(NamedTuple):
 
     @property
     def relative_path(self) -> str:
+        """The path within its worktree."""
         return os.path.relpath(self.path, self.worktree.root or "/")
 
 
@@ -219,6 +227,7 @@ class Inquiry:
         return [*zip(map(strongest.__getitem__, order), [*steps, new], strict=True)]
 
     def cause(self, finding: Finding) -> Cause:
+        """Turn a finding into the writer and call that the history stores."""
         if finding.suspects:
             return self._by_calls(finding)
         if running := [job for job in self._jobs if job.wrote(self._changed)]:

@@ -26,8 +26,9 @@ FRESH: Writers = frozenset({Writer(("\0",))})
 
 
 class Line(NamedTuple):
-    """``added_by`` is empty for a line of HEAD, and ``removed_by`` for one that is in the file now.
+    """One line of a file, with who added and who removed it.
 
+    ``added_by`` is empty for a line of HEAD, and ``removed_by`` for one that is in the file now.
     ``touch_up``: the last one that another agent has made to an uncommitted line. The line is still its adder's.
     ``corrects``: the agent that the person has corrected by adding or removing this line; see `line_corrections`.
     ``is_only_deleted``: the write that removed this uncommitted line added nothing to the file.
@@ -73,11 +74,14 @@ class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Written(NamedTuple):
+    """The lines after a write, and the earlier changes that it has undone."""
+
     lines: list[Line]
     undone: list[Undone]
 
 
 def from_head(texts: Iterable[bytes]) -> list[Line]:
+    """Make lines that nobody has changed."""
     return marked_like(Line(b""), texts)
 
 
@@ -103,6 +107,7 @@ def owners(lines: Iterable[Line]) -> Writers:
 
 
 def is_changed(line: Line) -> bool:
+    """Has anybody added or removed the line since HEAD?"""
     return bool(line.added_by or line.removed_by)
 
 

@@ -12,7 +12,7 @@ from synapse_git.agents import agent_names
 
 
 class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
-    """``agents``: empty for the person; several if the evidence fits their calls equally.
+    """Who made a change. ``agents``: empty for the person; several if the evidence fits their calls equally.
 
     ``how``: ``sure``; ``probably`` for a file that a command did not name; ``background`` for a background job; ``git``
     for the untouched result of a merge, pick or rebase that these agents began.
@@ -58,6 +58,7 @@ class Writer(msgspec.Struct, frozen=True, order=True, omit_defaults=True):
 
     @property
     def is_guess(self) -> bool:
+        """Is the writer known only by timing?"""
         return self.how in ("probably", "background")
 
     @property

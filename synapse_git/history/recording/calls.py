@@ -51,7 +51,10 @@ class _Running(NamedTuple):
 
 
 class Calls:
-    """Safe for several threads. Methods that change a call may raise `HistoryError`."""
+    """Keeps the open calls and jobs, and attributes changes to them.
+
+    Safe for several threads. Methods that change a call may raise `HistoryError`.
+    """
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -70,6 +73,7 @@ class Calls:
         self._confirmed: dict[float, set[str]] = {}
 
     def open(self, which: Callable[[Call], bool] = lambda _: True) -> list[Call]:
+        """List the open calls for which ``which`` is true."""
         with self._lock:
             return list(filter(which, self._open.values()))
 
@@ -138,7 +142,10 @@ class Calls:
         return self._writes.paths(call)
 
     def forget_writes(self, call: Call) -> None:
-        """``call`` is new. Without ids, an earlier call with the same input has had its id."""
+        """Forget which files were written under this call's id.
+
+        ``call`` is new. Without ids, an earlier call with the same input has had its id.
+        """
         self._writes.forget(call)
 
     def put(self, call: Call, was_declined: Callable[[], bool] | None = None) -> None:
@@ -153,7 +160,10 @@ class Calls:
                 self._settle(call)
 
     def close(self, call: Call, successor: Call | None = None) -> None:
-        """If ``call`` never ran, what changed meanwhile is not its own. ``successor`` opens in the same transaction."""
+        """Close a call, and make the writers of its changes final.
+
+        If ``call`` never ran, what changed meanwhile is not its own. ``successor`` opens in the same transaction.
+        """
         with self._lock, self._store.transaction():
             self._open.pop(_key(call), None)
             self._decline_checks.pop(_key(call), None)
@@ -205,7 +215,10 @@ class Calls:
     # ---- background jobs ----
 
     def add_job(self, call: Call, found: Sequence[tuple[int, str]], began: float) -> None:
-        """``call`` has left these processes running, each a PID and its start. Its first window is at ``began``."""
+        """Register a background job.
+
+        ``call`` has left these processes running, each a PID and its start. Its first window is at ``began``.
+        """
         steps = call.steps and tuple(replace(step, text=b"") for step in call.steps)
         with self._lock:
             windows = [began]
@@ -216,7 +229,7 @@ class Calls:
             self._set_jobs([*self._jobs, _Running(job, tuple(found))])
 
     def edited(self, agent: str) -> None:
-        """A dev server or a watcher of ``agent`` may react to its edit."""
+        """Note the time of an edit. A dev server or a watcher of ``agent`` may react to its edit."""
         with self._lock:
             self._last_edits[agent] = time.time()
             trim(self._last_edits, _MAX_AGENTS)

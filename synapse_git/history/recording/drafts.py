@@ -27,8 +27,9 @@ from synapse_git.repo.git_objects import GITLINK
 
 @dataclass(slots=True)
 class Draft:
-    """``owned``: the new owners, with this write's lines still marked fresh. ``changed``: False if only HEAD moved.
+    """A change of one file that is not stored yet.
 
+    ``owned``: the new owners, with this write's lines still marked fresh. ``changed``: False if only HEAD moved.
     ``undone``: the uncommitted changes that the write took out; ``base``: the version that those were made to, as
     `Content.parts`; ``overwritten``: they were all that had been added. ``returned``: changes that it brings back.
     ``reverted``: for a recovery or an undo, all that it took out. ``undone`` has only what counts as a loss.
@@ -60,6 +61,7 @@ class Draft:
 
     @property
     def path(self) -> str:
+        """The file's path within its checkout."""
         return self.reading.path
 
     def typed_lines(self) -> list[Line] | None:
@@ -75,7 +77,7 @@ class Draft:
 def draft(
     one: Reading, cause: Cause, blobs: Blobs, reader: Reader | None, renames: Renames, names: RenamedNames
 ) -> Draft:
-    """``reader``: None if the repository is gone."""
+    """Work out a changed file's new line owners. ``reader``: None if the repository is gone."""
     new = content_of(None if one.excluded else one.stored, one.mode)._replace(size=one.size)
     if one.old is None:
         step = file_owners.first_write(_head_content(one, new, reader), new, cause.writer)

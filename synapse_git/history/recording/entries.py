@@ -34,7 +34,7 @@ class Change(NamedTuple):
 
 
 class Entries:
-    """For one pass over a worktree. ``survival``: None if the repository is gone."""
+    """Builds the history's entries. For one pass over a worktree. ``survival``: None if the repository is gone."""
 
     def __init__(self, store: Store, worktree: int, branch: str, survival: Survival | None, others: OtherFiles) -> None:
         self._store = store
@@ -44,7 +44,7 @@ class Entries:
         self._others = others
 
     def change(self, draft: Draft, state: FileState | None) -> Change | None:
-        """None if the file has neither changed nor got its first copy."""
+        """Build the entry for one file. None if the file has neither changed nor got its first copy."""
         one, old, cause = draft.reading, draft.reading.old, draft.cause
         copied_late = old is not None and bool(old.pending) and state is not None and not state.pending
         if not draft.changed and not copied_late:

@@ -73,7 +73,7 @@ class StillWriting(Exception):
 
 
 class Recorder:
-    """For one thread at a time."""
+    """Finds and stores the changes in one checkout. For one thread at a time."""
 
     def __init__(self, store: Store, worktree: Worktree, tree: WorkingTree) -> None:
         self.store = store
@@ -132,7 +132,7 @@ class Recorder:
         return lines and [line._replace(added_by=NOBODY) if line.text in committed else line for line in lines]
 
     def renamed_names(self, in_progress: Callable[[], Versions]) -> RenamedNames:
-        """``in_progress``: gives the changes that are not recorded yet."""
+        """Make the lookup of renamed identifiers. ``in_progress``: gives the changes that are not recorded yet."""
         return RenamedNames(self.store, self.id, self.tree.objects, in_progress)
 
     def due(self) -> list[str]:

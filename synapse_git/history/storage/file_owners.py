@@ -38,6 +38,7 @@ class Content(NamedTuple):
 
     @property
     def whole(self) -> bytes:
+        """The fingerprint of the file as one piece."""
         return b"\0" + (self.blob or "unread").encode()
 
     def parts(self) -> Counter[bytes]:
@@ -48,8 +49,9 @@ class Content(NamedTuple):
 
 
 class Owned(NamedTuple):
-    """``lines``: None unless the file and HEAD's version are text. ``whole``: who made any other change.
+    """The owners of a file's uncommitted changes.
 
+    ``lines``: None unless the file and HEAD's version are text. ``whole``: who made any other change.
     ``removals``: for a deleted file, who deleted it, and who had removed which lines of HEAD before.
     """
 
@@ -59,6 +61,7 @@ class Owned(NamedTuple):
 
     @property
     def owners(self) -> Writers:
+        """Everybody who has an uncommitted change in the file."""
         return self.whole | line_owners.owners(self.lines or ())
 
     @property
@@ -234,6 +237,7 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @classmethod
     def of(cls, owned: Owned) -> Ownership:
+        """Convert line owners to their stored form."""
         if owned.lines is None:
             return cls(None, owned.whole, owned.removals)
         runs = []
@@ -256,7 +260,10 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         return any(writer.seen for writer in self.owners.union(*(one.by for one in touch_ups)))
 
     def with_text(self, texts: Sequence[bytes] | None) -> Owned:
-        """``texts``: the lines of the file. If they are missing or do not fit, all owners share the whole."""
+        """Expand the stored form into lines.
+
+        ``texts``: the lines of the file. If they are missing or do not fit, all owners share the whole.
+        """
         if self.runs is None or texts is None or len(texts) != sum(run.count for run in self.runs if not run.texts):
             return Owned(None, self.owners, self.removals)
         lines: list[Line] = []
@@ -294,6 +301,8 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         return replace(self, runs=tuple(runs))
 
     def relabelled(self, relabel: Callable[[Writer], Writer]) -> Ownership:
+        """A copy with ``relabel`` applied to every writer."""
+
         def changed(marks: Iterable[Writer]) -> Writers:
             return frozenset(map(relabel, marks))
 

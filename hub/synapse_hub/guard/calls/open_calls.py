@@ -30,7 +30,10 @@ _Key = tuple[str, str]
 
 
 class OpenCalls:
-    """Safe for several threads. Methods raise what those of `ToolCall` raise."""
+    """Finds the `ToolCall` for each hook, and ends those whose hook never comes.
+
+    Safe for several threads. Methods raise what those of `ToolCall` raise.
+    """
 
     def __init__(self, stages: CallStages, sweeps: RefusedSweeps) -> None:
         self.sweeps = sweeps
@@ -41,7 +44,10 @@ class OpenCalls:
         self._batching: dict[str, None] = {}
 
     def begin(self, run: HookRun) -> str:
-        """See `ToolCall.begin`. A call that cannot be checked may still run, so only a refused one is dropped."""
+        """Check and open the call that a hook announces.
+
+        See `ToolCall.begin`. A call that cannot be checked may still run, so only a refused one is dropped.
+        """
         key = run.agent, call_id(run.event)
         if run.leaves_commands:
             self._overtake(key)
@@ -59,6 +65,7 @@ class OpenCalls:
             raise
 
     def end(self, run: HookRun) -> None:
+        """Record and close the call whose end a hook reports."""
         key = run.agent, call_id(run.event)
         if not run.event.call and key not in (keys := self._keys(run.agent)):
             # Another hook or the person has changed the input, so take the latest call of this kind.

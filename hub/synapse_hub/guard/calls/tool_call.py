@@ -238,6 +238,7 @@ class ToolCall:
                     self.end(self._unreported_end())
 
     def mark_running(self, since: float) -> None:
+        """Note that the call has run since that Unix time, and no longer waits for permission."""
         self._record.mark_running(since)
 
     def cancelled(self) -> transcripts.Cancelled | None:

@@ -36,6 +36,7 @@ class Receipt:
             self._hook_pid = hook_pid
 
     def on_delivery(self, action: Callable[[], object]) -> None:
+        """Run ``action`` once the hook has the answer."""
         self._actions.append(action)
 
     def cancel(self) -> None:
@@ -44,6 +45,7 @@ class Receipt:
         self._closed.set()
 
     def has_actions(self) -> bool:
+        """Is anything waiting for the delivery?"""
         return bool(self._actions) and not self._is_cancelled
 
     def check_hook(self) -> None:

@@ -21,8 +21,9 @@ from synapse_git.repo import refs
 
 
 class Uncommitted:
-    """``head``, ``head_then``: HEAD's version of the file now, and before the turns. May raise `CheckoutError`.
+    """Tells which of the turns' changes to one file are not committed.
 
+    ``head``, ``head_then``: HEAD's version of the file now, and before the turns. May raise `CheckoutError`.
     ``head_has_moved``: HEAD has had several versions of it since, so some of the turns may be committed.
     """
 

@@ -17,7 +17,10 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 
 
 def given_to_turns(lines: Sequence[Line], strip: Strip, written: bytes) -> list[Line]:
-    """The same lines, some with other owners. ``written``: the file as the turns left it, before anybody else wrote."""
+    """Give the turns the layout that a formatter has added to their lines.
+
+    The same lines, some with other owners. ``written``: the file as the turns left it, before anybody else wrote.
+    """
     result = list(lines)
     if not strip(line_owners.owners(lines)):
         return result  # nobody else has written here

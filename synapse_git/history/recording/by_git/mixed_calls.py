@@ -50,7 +50,10 @@ class _Untraced:
 
 
 class MixedCalls:
-    """For one pass, which has found ``readings``. Methods may raise `CheckoutError`."""
+    """Separates Git's part of a change from the call's own.
+
+    For one pass, which has found ``readings``. Methods may raise `CheckoutError`.
+    """
 
     def __init__(
         self,

@@ -42,7 +42,10 @@ _MAX_RENAMED = 20
 
 
 class GitReturns:
-    """For one pass over ``tree``, whose HEAD went from ``old_head`` to ``head``. Raises: CheckoutError."""
+    """Finds the earlier writers of lines that Git brings back.
+
+    For one pass over ``tree``, whose HEAD went from ``old_head`` to ``head``. Raises: CheckoutError.
+    """
 
     def __init__(self, store: Store, tree: WorkingTree, stashes: Stashes, old_head: str, head: str) -> None:
         self._store = store
@@ -53,7 +56,10 @@ class GitReturns:
         self.head_path = HeadPath(tree.git_dir, old_head)
 
     def follow(self, draft: Draft) -> None:
-        """Call it after `Returns.follow`, which knows the owners of what was stashed while the history ran."""
+        """Give the lines that a reset or a pop has brought into the file to their writers.
+
+        Call it after `Returns.follow`, which knows the owners of what was stashed while the history ran.
+        """
         if draft.reading.clean or draft.reading.ignored or draft.cause.writer.how == "git":
             return
         if self._follow_reset(draft) or not draft.changed:
@@ -66,7 +72,7 @@ class GitReturns:
             _keep_replacements_whole(draft)
 
     def note_committed(self, draft: Draft, state: FileState | None) -> None:
-        """``state``: the file's new record."""
+        """Remember whose lines a commit has taken. ``state``: the file's new record."""
         reading = draft.reading
         if reading.old and reading.old.base != reading.base_key:
             before = reading.old.ownership.with_text(draft.old.texts)

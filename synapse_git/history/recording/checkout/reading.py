@@ -66,6 +66,7 @@ class Reading:
 
     @property
     def base_key(self) -> str:
+        """HEAD's version as the history stores it; '' if there is none."""
         return self.base.key if self.base else ""
 
     @property
@@ -300,7 +301,7 @@ class Reader:
         return bool(sources and sources - self._tree.ignored(sources))
 
     def base_content(self, one: Reading) -> bytes | None:
-        """None if HEAD has no file there, or a very large one."""
+        """Read HEAD's version of the file. None if HEAD has no file there, or a very large one."""
         if one.base is None or one.base.mode == GITLINK:
             return None
         content = self._tree.objects.read(one.base.id, HISTORY_MAX_FILE_BYTES)
@@ -343,6 +344,7 @@ def _read_regular(one: Reading, full: str) -> None:
 
 
 def has_content(entry: TreeEntry, content: bytes | None) -> bool:
+    """Is ``content`` what Git has stored for ``entry``?"""
     return content is not None and entry.id == _git_id(content, like=entry.id)
 
 

@@ -66,7 +66,10 @@ def follow_moves(drafts: Sequence[Draft]) -> None:
 
 
 class Returns:
-    """For one pass over a worktree. ``reduced``: earlier entries by id, each without the lines that are back."""
+    """Finds lines that come back from a loss, a stash or an undo.
+
+    For one pass over a worktree. ``reduced``: earlier entries by id, each without the lines that are back.
+    """
 
     def __init__(self, store: Store, worktree: int, tree: WorkingTree, head: str) -> None:
         self.reduced: dict[int, Stored] = {}

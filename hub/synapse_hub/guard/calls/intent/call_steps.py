@@ -46,7 +46,10 @@ class _TooLong(Exception):
 
 
 def steps_of(intent: Intent, tool_input: object, around: Surroundings) -> tuple[WritingStep, ...] | None:
-    """None if the call has too much text. ``tool_input``: the arguments of its tool, as the agent program sent them."""
+    """List the steps of a call that can write.
+
+    None if the call has too much text. ``tool_input``: the arguments of its tool, as the agent program sent them.
+    """
     reader = _StepReader(around)
     try:
         steps = [*reader.of_tool(intent, tool_input), *reader.of_commands(intent.commands)]
