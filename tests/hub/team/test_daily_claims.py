@@ -161,13 +161,24 @@ def test_inv_me_2_claims_checks_and_commits_meet_the_holds_in_their_checkout(mac
 
 
 @on("warn-owner", "warn-member")
+def test_a_handoff_takes_along_the_holds_in_its_paths(machines):
+    here, _ = machines
+    giver = SimulatedAgent.started(here)
+    giver.write("src/a.py")
+    giver.write("docs/guide.md")
+    giver.run("synapse-git claim src -t all && synapse-git handoff ana -t all")
+    until(lambda: here.synapse("check", "src/a.py", agent="ana").code == 0)
+    assert "SCOPE_CONFLICT" in here.synapse("check", "docs/guide.md", agent="ana").text
+    assert "SCOPE_CONFLICT" in giver.write("src/a.py", check=False).reason
+
+
+@on("warn-owner", "warn-member")
 def test_a_typed_claim_and_a_hold_on_one_file_both_count(machines):
     here, there = machines
     first, second = SimulatedAgent.started(here), SimulatedAgent.started(here)
     first.edit("src/a.py", "a = 1\n", "top = 0\na = 1\n")
     first.run("synapse-git claim src -t all")
     assert "SCOPE_CONFLICT" in second.edit("src/a.py", "a = 1\n", "a = 1\nend = 2\n", check=False).reason
-    assert "SCOPE_CONFLICT" in first.shell("synapse-git handoff ana -t all").text
     first.run("synapse-git release -t all")
     until(lambda: second.edit("src/a.py", "a = 1\n", "a = 1\nend = 2\n", check=False).ok)
     there.done("synapse-git", "claim", "src", agent="ben")
