@@ -257,4 +257,6 @@ def _write_down(hook: str, pid: str, reason: str, here: Checkout, env: Mapping[s
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    exit_status = main(sys.argv[1:])
+    sys.stdout.flush()
+    os._exit(exit_status)  # the hook would wait for the interpreter's teardown
