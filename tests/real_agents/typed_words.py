@@ -82,7 +82,16 @@ class _Conversation:
         """Returns once the model has the result of the edit."""
         number = self._number()
         self._script += self._program.edit(str(self._file), f"a = {number}", f"a = {number + 1}")
-        self._terminal.type(prompt)
+        self._terminal.type(prompt, "End")
+        requests = len(self._model.prompts)
+
+        def submit() -> bool:
+            if len(self._model.prompts) > requests:
+                return True
+            self._terminal.type("")  # Codex drops an Enter that comes while it starts
+            return False
+
+        self._terminal.reaches(submit)
         self._terminal.reaches(lambda: len(self._model.heard["main"]) == len(self._script))
 
     def _answers(self, word: str, shown: str, *, number: int) -> bool:
