@@ -20,10 +20,11 @@ def command_of(prompt: str) -> list[str]:
     """The arguments of the command that ``prompt`` stands for; empty for any other prompt."""
     if not _KEY.fullmatch(prompt.strip()):
         return []
-    word, *numbers = prompt.replace(",", " ").split()
-    if word == "turns" and numbers:
-        return [word, "--limit", *numbers]
-    return [word, *numbers]
+    word, *numbers = re.sub(" *- *", "-", prompt).replace(",", " ").split()
+    if word != "turns":
+        return [word, *numbers]
+    is_count = len(numbers) == 1 and numbers[0].isdigit()
+    return [word, "--limit", *numbers] if is_count else [word]
 
 
 class PromptBlock(NamedTuple):

@@ -21,8 +21,11 @@ _RETRY_S = 0.3
 _TIMEOUT_S = 600.0
 
 
-def wait(context: Context, store: Store, root: str) -> None:
-    """Wait for the calls that have ended by now, and say so. Raises: CheckoutError, after ten minutes."""
+def wait(context: Context, store: Store, root: str) -> bool:
+    """Wait for the calls that have ended by now, and say so. False if no hub records them.
+
+    Raises: CheckoutError, after ten minutes.
+    """
     began = time.time()
     has_told = False
     while (ended := unrecorded_calls.pending_since(store)) and ended <= began:
@@ -35,8 +38,9 @@ def wait(context: Context, store: Store, root: str) -> None:
             output.message("Waiting until an agent's latest changes are recorded…")
             has_told = True
         if not _is_hub_recording(context, root):
-            return
+            return False
         time.sleep(_RETRY_S)
+    return True
 
 
 def _is_hub_recording(context: Context, root: str) -> bool:

@@ -427,8 +427,8 @@ def open_work(context: Context, *, up_to_date: bool = True) -> Iterator[Work]:
     here = context.checkout
     root = os.path.realpath(here.root)
     with closing(_open_store(context)) as store, closing(GitObjects(here.common_dir)) as objects:
-        recording_wait.wait(context, store, root)
-        if up_to_date:
+        is_recorded = recording_wait.wait(context, store, root)
+        if up_to_date or (store.writable and not is_recorded):
             refresh(context, store, root)
         yield _work_at(store, root, here.git_dir, objects)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Sequence
 from typing import Any
@@ -78,6 +77,7 @@ def diff(
 
 
 def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: Sequence[str], *, stat: bool) -> None:
+    paths = [turn_names.existing_path(context.directory, path) or path for path in paths]
     writers = [writer] if writer else []
     typed = CommandLine(["diff", *writers], paths, context.directory_option)
     work = work_access.where_lines_are(context, work, writers, typed)
@@ -132,7 +132,7 @@ def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence
 
 def _is_path(context: Context, work: Work, word: str) -> bool:
     """As in Git, ``--`` may be left out before a file that exists."""
-    return os.path.lexists(os.path.join(context.directory, word)) and not work_access.is_known(context, work, word)
+    return bool(turn_names.existing_path(context.directory, word)) and not work_access.is_known(context, work, word)
 
 
 def _text(

@@ -21,7 +21,12 @@ def require_no_question(call: UndoCall, request: Request) -> None:
         raise Declined("\n".join([heading, *report.places(plan.left), *advice.after(plan)]))
     if guessed := ways_on.guessed_paths(plan):
         why = reasons.about_guesses(guessed, request.writer)
-        raise Declined(f"{heading}\n{why}\nTo undo all of it: {advice.command(request)}")
+        lines = [heading, why, f"To undo all of it: {advice.command(request)}"]
+        if ways_on.keeping_guesses(request, call.plan) is not None:
+            lines.insert(-1, "To keep these files and undo the rest, run the command below in a terminal, and type k.")
+        elif report.turns:
+            lines += advice.for_previous_turn(report.turns[0])
+        raise Declined("\n".join(lines))
 
 
 def mention_commands(call: UndoCall, request: Request, outcome: Outcome) -> None:

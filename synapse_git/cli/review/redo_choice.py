@@ -10,7 +10,7 @@ from synapse_git.base import texts
 from synapse_git.changes.undo_key import next_turn, reasons, standing_undos
 from synapse_git.changes.undo_key.standing_undos import StandingUndo
 from synapse_git.changes.work.checkout_work import Work, matches
-from synapse_git.cli.common import turn_names, work_access
+from synapse_git.cli.common import output, turn_names, work_access
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.turn_access import Operands
@@ -78,6 +78,9 @@ def _by_name(
     if len(writers) > 1:
         commands = [f"  {typed.adding(writer, *operands.turns.words)}" for writer in writers]
         raise Declined("\n".join(["Nothing was redone: such turns of several agents are undone. Name one:", *commands]))
+    missing = set(operands.turns.numbers).difference(*(undo.touched_turns for undo in found))
+    if missing and not context.json:
+        output.message(f"Skipping {reasons.numbered(sorted(missing))}: there is nothing to redo.")
     return found if operands.turns else [_unless_outdated(context, work, found[0], typed)]
 
 

@@ -96,7 +96,7 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
             listed, more = records.latest(work.store, None if everything else limit)
         summaries = review.summaries(listed, writer=agent or "")
         rows = _rows(work, summaries, agent)
-        agents = sorted({*records.by_agent(work.store), work_access.acting_agent(context)} - {""})
+        agents = sorted({*records.by_agent(work.store), work_access.meant_session(context)} - {""})
     if context.json:
         documents = [row.document(show_prompt=show_prompts) for row in rows]
         output.structure({"turns": documents, "earlier": more})

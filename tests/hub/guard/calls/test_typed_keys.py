@@ -210,3 +210,23 @@ def test_the_agent_hears_which_of_two_undos_still_stands(box, agent, has_heard):
     assert not agent.heard_by_next_call()
     box.done("synapse-git", "redo")
     assert "your changes in src/a.py are back" in agent.heard_by_next_call()
+
+
+def test_the_word_stops_at_a_turn_from_before_clear(box, agent):
+    turn(agent, 2)
+    agent.start_session("cleared", source="clear")
+    shown = typed(agent, "undo")
+    assert "before /clear" in shown and value(box) == 2
+    run_advice(agent, shown)
+    assert value(box) == 1
+
+
+def test_ranges_are_read_as_people_type_them(box, agent):
+    turn(agent, 2)
+    turn(agent, 3)
+    assert "wish 3" in typed(agent, "turns 1-2")
+    typed(agent, "undo 2 - 2")
+    assert value(box) == 2
+    assert "Skipping turn 9" in typed(agent, "redo 2,9")
+    assert value(box) == 3
+    assert "+a = 3" in box.done("synapse-git", "diff", "src/a.py:1:5")
