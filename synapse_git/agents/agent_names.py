@@ -332,7 +332,9 @@ OVER = -1
 
 
 class AgentSession(NamedTuple):
-    """``id``: what its agent calls it; ``pid``, ``start``: its process, 0 and '' where that is unknown.
+    """The stored record of a coding agent's session.
+
+    ``id``: what its agent calls it; ``pid``, ``start``: its process, 0 and '' where that is unknown.
 
     ``places``: the top directories of checkouts that it was started in; ``made``: of worktrees that it has made;
     ``began``: when it was first heard of, ``written``: when this was written down, in Unix seconds.

@@ -23,7 +23,9 @@ _MAX_COMMAND_LINE = 1 << 20
 
 
 class RunningCall(NamedTuple):
-    """``command``: the shell command, or another tool and its files; ``began``: its announcement, in Unix seconds.
+    """A tool call that is open, or whose command still runs.
+
+    ``command``: the shell command, or another tool and its files; ``began``: its announcement, in Unix seconds.
 
     ``prompts``: the agent program can ask the person about it. ``reasons``: what the person has said yes to, if it
     runs. ``background``: the call has returned, and its command goes on. ``attended``: a person is known to see the

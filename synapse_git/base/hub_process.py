@@ -87,7 +87,7 @@ def namespaces_file(state: str) -> str:
 
 
 def configured(env: Mapping[str, str]) -> str:
-    """``SYNAPSE_HUB``: a socket path or URL that replaces the search; then no hub is started."""
+    """Return the socket path or URL in ``SYNAPSE_HUB``, or ''. If it is set, no hub is searched for or started."""
     return env.get("SYNAPSE_HUB", "")
 
 

@@ -39,6 +39,7 @@ class Program(click.Group):
     """All commands. A module is loaded when one of its commands is needed: loading all takes longer than a claim."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's
+        """List the visible commands, without importing them."""
         return list(catalog.VISIBLE)
 
     def manual(self) -> str:
@@ -46,6 +47,7 @@ class Program(click.Group):
         return _manual(click.Context(self, info_name="synapse-git", **self.context_settings))
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Import a command by its name. An unknown name is a usage error, which suggests a similar one."""
         if listing := catalog.ALL.get(cmd_name):
             module = importlib.import_module(f"synapse_git.cli.{listing.module}")
             found: click.Command = getattr(module, f"{cmd_name}_" if cmd_name in ("help", "with") else cmd_name)
@@ -63,6 +65,7 @@ class Program(click.Group):
         click.Command.format_options(self, ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002 - click's
+        """Write the main commands into ``--help``, by section."""
         for title, section in [*SECTIONS.items()][: catalog.IN_SHORT_HELP]:
             rows = [(name.ljust(_NAME_WIDTH), listing.summary) for name, listing in section.items()]
             with formatter.section(title):

@@ -186,14 +186,17 @@ class RelayedLine(Line):
         self._exchange: Exchange | None = None
 
     def close(self) -> None:
+        """Close the reader of the relayed response, if there is one."""
         if self._exchange:
             self._reader.close()
 
     @property
     def socket(self) -> socket.socket:
+        """Raise `HubUnreachable`, since a sandbox has no socket to the hub."""
         raise HubUnreachable(_SANDBOXED)
 
     def server_pid(self) -> int:
+        """Return 0, since the relay does not tell the hub's PID."""
         return 0
 
     def _transmit(self, method: str, target: str, headers: Sequence[tuple[str, str]], body: bytes) -> None:
@@ -492,7 +495,7 @@ def _retired(env: Mapping[str, str], line: Line, answer: Answer) -> bool:
 
 
 def settled(answer: Answer, env: Mapping[str, str]) -> Answer:
-    """``answer``, if it is a success. Raises: Refused, HubUnreachable."""
+    """Check that the hub's answer is a success, and return it. Raises: Refused, HubUnreachable."""
     if answer.status == 200:
         return answer
     try:

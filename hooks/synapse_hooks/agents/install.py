@@ -36,7 +36,7 @@ _EXCLUDED = "# synapse-git agents install\n/{}\n"
 
 
 def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str, str]) -> list[dict[str, Any]]:
-    """``install``, ``uninstall``, ``status`` or ``print`` hooks of the agents ``names``; none: all.
+    """Install, uninstall, check or print the hooks of the agents ``names``, or of all if it is empty.
 
     Scopes are ``checkout`` (this one, for its user only), ``project`` (for everybody who works on it, in a file that
     Git tracks) and ``user`` (all projects of the user).
@@ -155,6 +155,7 @@ def _names_our_hook(path: str) -> bool:
 
 
 def is_on_path(name: str, env: Mapping[str, str]) -> bool:
+    """Check whether the PATH of ``env`` has a program of that name."""
     import shutil  # slow to import
 
     return shutil.which(name, path=env.get("PATH")) is not None

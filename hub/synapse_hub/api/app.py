@@ -132,6 +132,8 @@ _OF_ITSELF = (monitoring.health, monitoring.metrics, monitoring.ping, teams.stat
 
 
 def make_app(services: Services) -> Starlette:
+    """Build the hub's ASGI application, with its routes and the session WebSocket."""
+
     async def session(websocket: WebSocket) -> None:
         await session_socket.converse(services, websocket)
 
@@ -149,6 +151,7 @@ def make_app(services: Services) -> Starlette:
 
 
 def add_host_routes(app: Starlette, services: Services, host: Host) -> None:
+    """Add the routes whose handlers need the `Host`. Other hubs may not call them."""
     for method, path, handler in HOST_ROUTES:
         app.add_route(path, _endpoint(services, partial(handler, host), for_hubs=False), methods=[method])
 

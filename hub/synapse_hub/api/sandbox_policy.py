@@ -32,6 +32,8 @@ _MAX_ANCESTORS = 16
 
 
 class Request(NamedTuple):
+    """An HTTP request from a sandboxed process."""
+
     method: str
     target: str
     headers: list[tuple[str, str]]

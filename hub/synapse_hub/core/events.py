@@ -36,6 +36,7 @@ def made_from(source: msgspec.Struct, kind: type[S], **fields: Any) -> S:
 
 
 def event_from(kind: type[E], command: msgspec.Struct, at: float, **fields: Any) -> E:
+    """Build an event from the command's fields of the same names, and from ``fields``."""
     return made_from(command, kind, at=at, **fields)
 
 
@@ -48,6 +49,7 @@ class Holder(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def key(self) -> TaskKey:
+        """The namespace and ID of the held task."""
         return (self.namespace, self.task_id)
 
 
@@ -59,6 +61,7 @@ class TaskEvent(Event, frozen=True):
 
     @property
     def key(self) -> TaskKey:
+        """The namespace and ID of the event's task."""
         return (self.namespace, self.task_id)
 
 
@@ -98,7 +101,7 @@ class ClaimReleased(TaskEvent, frozen=True, tag="claim_released"):
 
 
 class TaskUpdated(TaskEvent, frozen=True, tag="task_updated"):
-    """Spec: INV-EF-3."""
+    """A task's status or note has changed. Spec: INV-EF-3."""
 
     version: int
     status: str
@@ -113,13 +116,13 @@ class TaskHandedOff(Event, frozen=True, tag="task_handed_off"):
 
 
 class CheckpointSaved(TaskEvent, frozen=True, tag="checkpoint_saved"):
-    """Spec: INV-CR-3."""
+    """A holder has saved data for the task's next holder. Spec: INV-CR-3."""
 
     data: Any
 
 
 class LeaseExpired(TaskEvent, frozen=True, tag="lease_expired"):
-    """Spec: INV-LL-2."""
+    """A claim has ended because its lease ran out. Spec: INV-LL-2."""
 
     owner: str
     epoch: int
@@ -299,6 +302,8 @@ class ResourceOffered(Event, frozen=True, tag="resource_offered"):
 
 
 class ResourceWithdrawn(Event, frozen=True, tag="resource_withdrawn"):
+    """An agent has withdrawn its offer of a resource."""
+
     agent: str
     namespace: str
     name: str
@@ -336,6 +341,8 @@ class NamespaceGoverned(Event, frozen=True, tag="namespace_governed"):
 
 
 class NamespaceFreed(Event, frozen=True, tag="namespace_freed"):
+    """This hub no longer records an owner for the namespace."""
+
     namespace: str
 
 
@@ -365,6 +372,8 @@ class ReportOwed(Event, frozen=True, tag="report_owed"):
 
 
 class ReportSettled(Event, frozen=True, tag="report_settled"):
+    """A queued report no longer has to be sent to its namespace's owner."""
+
     number: int
 
 

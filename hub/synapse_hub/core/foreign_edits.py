@@ -49,9 +49,11 @@ class Finding(msgspec.Struct, frozen=True):
 
     @property
     def foreign(self) -> bool:
+        """Whether the writer is unknown, or somebody other than the claim's holder."""
         return self.agent != self.claim.owner
 
     def document(self) -> dict[str, Any]:
+        """Format the finding for a JSON response."""
         return {
             "path": to_wire(self.seen.path),
             "owner": self.claim.owner,

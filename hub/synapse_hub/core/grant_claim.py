@@ -221,6 +221,7 @@ def _let_go(held: Claim | None, claim: Claim) -> dict[str, list[WirePath]]:
 
 
 def not_held(task_id: str) -> Refusal:
+    """Refuse a command for a task that nobody holds."""
     return Refusal(
         "NOT_HELD", f"nobody holds task {task_id}", "It was released or its lease ran out. See: synapse-git status"
     )
@@ -236,7 +237,7 @@ def taken_away(held: Claim) -> Refusal:
 
 
 def stale(task_id: str, given: int, current: int) -> Refusal:
-    """Spec: INV-EF-2."""
+    """Refuse a command whose epoch is not the current one. Spec: INV-EF-2."""
     return Refusal(
         "STALE_EPOCH",
         f"task {task_id} has moved on: epoch {given} was given, {current} is current",

@@ -30,7 +30,10 @@ class Governed(msgspec.Struct, frozen=True):
 
 
 class Team(msgspec.Struct, frozen=True):
-    """``governed``: by namespace; ``reports``: for owners that have not heard of them, by the number of their event."""
+    """The namespaces' owners, and the reports that are queued for them.
+
+    ``governed``: by namespace; ``reports``: for owners that have not heard of them, by the number of their event.
+    """
 
     governed: Map[str, Governed] = Map()
     reports: ExpiringMap[int, events.ReportOwed] = ExpiringMap()
@@ -70,7 +73,7 @@ def in_transit(namespace: str, known: Governed) -> Refusal:
 
 
 def contested(namespace: str, known: Governed) -> Refusal:
-    """Spec: INV-CR-4."""
+    """Refuse a command in a namespace that several hubs claim to own. Spec: INV-CR-4."""
     return Refusal(
         "CONTESTED",
         f"{known.owner} owns {namespace}, and {', '.join(known.contested_by)} also claims to own it",

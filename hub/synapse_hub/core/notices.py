@@ -77,6 +77,7 @@ def is_outdated(state: State, sent: MessageSent, now: float) -> bool:
 
 
 def is_about(sent: MessageSent, claim: Claim) -> bool:
+    """Check whether a notice concerns this claim's task."""
     return sent.about.endswith(_about(claim.key))
 
 

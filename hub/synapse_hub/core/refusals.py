@@ -27,17 +27,19 @@ class Conflict(msgspec.Struct, frozen=True):
     quiet_s: float = 0.0
 
     def document(self) -> dict[str, Any]:
+        """Format the blocking claim for the ``conflicts`` of a problem document."""
         claim = self.claim.document()
         told = ("task_id", "namespace", "owner", "paths", "worktree", "lease_expires_at", "note", "epoch")
         changed = {"changed": paths_to_wire(self.changed), "changed_total": self.changed_total}
         return {name: claim[name] for name in told} | changed | ({"quiet_s": self.quiet_s} if self.quiet_s else {})
 
     def holder(self) -> Holder:
+        """Identify the blocking task and its owner, for an event."""
         return Holder(self.claim.namespace, self.claim.task_id, self.claim.owner)
 
 
 class Decided(msgspec.Struct, frozen=True):
-    """``answer``: the members of the body, without ``seq`` and ``now``."""
+    """An accepted command's events and response. ``answer``: the members of the body, without ``seq`` and ``now``."""
 
     events: Sequence[Event]
     answer: dict[str, Any]
@@ -65,11 +67,12 @@ Text = tuple[str, str]
 
 
 def lease_live(task_id: str, owner: str) -> Text:
+    """Explain that another agent holds the task."""
     return f"task {task_id} is held by {owner}", f"Choose another task id, or ask {owner} to hand it over"
 
 
 def scope_conflict(agent: str, owner: str, path: str) -> Text:
-    """``path``: the first that was asked for in vain."""
+    """Explain that a claim overlaps another. ``path`` is the first refused path."""
     if acts_for(owner, agent):
         return (
             f"{show(path)} overlaps what {owner} holds, and {agent} works for {owner}",
@@ -83,14 +86,17 @@ def scope_conflict(agent: str, owner: str, path: str) -> Text:
 
 
 def handoff_conflict(to: str, task_id: str, owner: str) -> Text:
+    """Explain that a handoff would overlap another claim."""
     return f"{to} would get paths that {owner} holds", f"Let {owner} finish task {task_id} first"
 
 
 def not_owner(agent: str, task_id: str, owner: str) -> Text:
+    """Explain that only the task's holder may do this."""
     return f"task {task_id} is held by {owner}, not by {agent}", f"Ask {owner} to hand it over: {_send(owner)}"
 
 
 def wait_cycle(agent: str, owner: str) -> Text:
+    """Explain that waiting would deadlock."""
     return (
         f"{owner} is already waiting for {agent}, so waiting would deadlock",
         "Release what the other waits for, or claim in a different order",
@@ -111,6 +117,7 @@ def _is_remote_session(name: str) -> bool:
 
 
 def unclaimed(agent: str, path: str) -> Text:
+    """Explain that the agent must claim the path first."""
     return (
         f"{show(path)} is not claimed by {agent}",
         f"Claim it first: synapse-git claim {texts.shell_path(path)}",
@@ -170,4 +177,5 @@ class Rejected(Exception):
 
     @classmethod
     def of(cls, refusal: Refusal) -> Rejected:
+        """Turn a refusal into an exception."""
         return cls(refusal.reason, refusal.detail, refusal.fix)

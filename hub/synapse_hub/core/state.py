@@ -29,7 +29,10 @@ Groups = Map[str, Map[TaskKey, None]]
 
 
 class State(msgspec.Struct, frozen=True):
-    """``seq``, ``last_at``: of the last event. ``epoch``: the highest ever stamped. Claims may be past their expiry."""
+    """The hub's state after the journal's events so far.
+
+    ``seq``, ``last_at``: of the last event. ``epoch``: the highest ever stamped. Claims may be past their expiry.
+    """
 
     seq: int = 0
     last_at: float = 0.0
@@ -50,6 +53,7 @@ class State(msgspec.Struct, frozen=True):
     names: Names = Names()
 
     def tree(self, key: TreeKey) -> path_index.Node:
+        """Return the index of the claimed paths in a tree, which may be empty."""
         return self.trees.get(key, path_index.EMPTY)
 
     def holders(self, tree: TreeKey) -> Iterator[str]:
@@ -111,6 +115,7 @@ def apply(state: State, event: events.Event) -> State:
 
 
 def apply_all(state: State, following: Iterable[events.Event]) -> State:
+    """Return the state after these events, applied in order."""
     return reduce(apply, following, state)
 
 

@@ -82,7 +82,9 @@ log = logging.getLogger("synapse_hub")
 
 
 class Hooks:
-    """``state``: the hub's directory; ``loop``: the event loop that owns ``services``.
+    """Builds the guard, and dispatches the requests of Git's and agents' hooks.
+
+    ``state``: the hub's directory; ``loop``: the event loop that owns ``services``.
 
     ``on_old_hook``: called with the directory of a hook that an earlier release wrote.
     """

@@ -51,7 +51,9 @@ class PersonsConsent(Protocol):
     def may_ask(self, agent: str) -> bool:
         """Can the person be asked about a call of ``agent``?"""
 
-    def unanswered(self, query: Question, paths: Sequence[str]) -> list[str] | None: ...
+    def unanswered(self, query: Question, paths: Sequence[str]) -> list[str] | None:
+        """List the questions for the person, if the agent lacks only their yes to their own claims."""
+        ...
 
 
 class Services:

@@ -112,7 +112,9 @@ def decode_line(text: str) -> AnyLine | None:
 
 
 class Listener:
-    """``changed``: tasks to tell of, None: all. ``state``: what they are told from, and was the present at ``now``.
+    """One peer's open feed, and what it still has to be sent.
+
+    ``changed``: tasks to tell of, None: all. ``state``: what they are told from, and was the present at ``now``.
 
     ``letters``: the number of the last message that was told.
     """
@@ -129,7 +131,7 @@ class Listener:
 
 
 class Feed:
-    """On the event loop only."""
+    """Streams changes to the other hubs of this hub's teams. On the event loop only."""
 
     def __init__(self, hub: Hub, team: Membership, outlines: OutlineBoard) -> None:
         self._outlines = outlines

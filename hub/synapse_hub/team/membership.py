@@ -82,7 +82,9 @@ def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> 
 
 
 class Membership:
-    """On the event loop, but for `load` and `change`, which write to the disk and wait.
+    """This hub's team settings, its identity, and the clients for its peers.
+
+    On the event loop, but for `load` and `change`, which write to the disk and wait.
 
     ``directory``: where ``hub.toml`` and the keys lie; '' for a hub that never has a team. ``owners``: the hubs that
     share the journal, None where it is this one's alone.
@@ -190,7 +192,10 @@ class Membership:
             self.file, self._unread = hub_config.read(self._directory), True
 
     def check_file(self) -> None:
-        """Raises: HubFileBroken, if the file was broken when it was loaded, or is broken now."""
+        """Check that ``hub.toml`` is valid.
+
+        Raises: HubFileBroken, if the file was broken when it was loaded, or is broken now.
+        """
         if self.problem:
             raise hub_config.HubFileBroken(self.problem)
         if self._directory:
@@ -274,6 +279,7 @@ class Membership:
 
     @property
     def directory(self) -> str:
+        """The directory of ``hub.toml`` and the keys; '' for a hub that never has a team."""
         return self._directory
 
     @property
@@ -288,6 +294,7 @@ class Membership:
 
     @property
     def peers(self) -> Mapping[str, Peer]:
+        """The other hubs in ``hub.toml``, by ID."""
         return self.settings.peers
 
     @property
@@ -297,6 +304,7 @@ class Membership:
 
     @property
     def names(self) -> Names:
+        """The translator between agents' local names and their names in the team."""
         return Names(self.id, self.peers)
 
     # ---- who owns what ----

@@ -50,6 +50,8 @@ log = logging.getLogger("synapse_hub")
 
 
 class TeamTransferBody(Body, frozen=True, kw_only=True):
+    """The body of ``POST /v2/team/transfer``."""
+
     namespace: str
     to: str
     from_dead: bool = False
@@ -98,7 +100,10 @@ class Peers(Protocol):
 
 
 class Transfers:
-    """On the event loop only. Methods raise `Rejected` unless they say otherwise."""
+    """Runs this hub's side of a namespace's transfer.
+
+    On the event loop only. Methods raise `Rejected` unless they say otherwise.
+    """
 
     def __init__(self, hub: Hub, team: Membership, leases: LeaseCache, feed: Feed, peers: Peers) -> None:
         self._hub = hub

@@ -54,6 +54,7 @@ def by(*names: str) -> Chosen:
 
 
 def is_called(agent: str, name: str) -> bool:
+    """Check whether ``agent`` is ``name`` or one of its subagents."""
     return agent == name or agent_names.acts_for(name, agent)
 
 
@@ -98,6 +99,7 @@ class TakenDoubt(NamedTuple):
     only_adjacent: bool
 
     def applied_to(self, ownership: Ownership) -> Ownership:
+        """Give the agent its doubtful lines; with ``only_adjacent``, just those in a block with its own changes."""
         taken = ownership.relabelled(lambda writer: _taken(writer, [self.agent]) if writer.is_doubtful else writer)
         if not self.only_adjacent or ownership.runs is None or taken.runs is None:
             return taken
@@ -111,6 +113,8 @@ class TakenDoubt(NamedTuple):
 
 
 class Counts(NamedTuple):
+    """The size of a change: its files, and its added and removed lines."""
+
     files: int = 0
     added: int = 0
     removed: int = 0
@@ -174,7 +178,7 @@ class FileWork:
 
     @property
     def divisible_lines(self) -> list[Line] | None:
-        """None for a file that is one piece."""
+        """The file's lines with their owners. None for a file that is one piece."""
         return None if self.owned.lines is None or self.is_filtered else self.owned.lines
 
     @property
@@ -188,6 +192,7 @@ class FileWork:
         return self.against(self.origin) if self.origin else self._recorded
 
     def against(self, origin: Origin) -> Owned:
+        """Work out a renamed file's line owners, relative to the file that it came from."""
         old, lines = origin.file, self._recorded.lines or ()
         return Owned(renames.against(lines, origin.head, old.owners, old.state.ownership.removals), old.owners)
 
@@ -229,6 +234,7 @@ class FileWork:
         return NOBODY.union(*deleters) or ownership.owners
 
     def others(self, chosen: Chosen) -> Writers:
+        """Return the file's writers that are not chosen."""
         return frozenset(one for one in self.owners if not chosen(one))
 
     def has_touch_ups_by(self, chosen: Chosen) -> bool:
@@ -289,6 +295,7 @@ class Work:
 
     @classmethod
     def of(cls, recorder: Recorder) -> Work:
+        """Open the work in the recorder's checkout."""
         return cls(recorder.store, recorder.id, recorder.tree)
 
     def files(self, pathspecs: Collection[str] = ()) -> list[FileWork]:
@@ -297,6 +304,7 @@ class Work:
         return self._visible({path: states[path] for path in sorted(states) if matches(path, pathspecs)})
 
     def file(self, path: str) -> FileWork | None:
+        """Return the uncommitted work in a file. None if it is unchanged, ignored or hidden."""
         state = self.store.file(self.worktree, path)
         return next(iter(self._visible({path: state})), None) if state and not state.ignored else None
 
@@ -376,6 +384,7 @@ class Work:
         return [] if b"\0" in content else line_matching.split(content)
 
     def is_hidden(self, path: str) -> bool:
+        """Check whether Git hides the file's changes, by ``assume-unchanged`` or ``skip-worktree``."""
         return path in self.tree.hidden_paths()
 
     def is_as_recorded(self, path: str, state: FileState | None) -> bool:

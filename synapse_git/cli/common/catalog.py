@@ -6,7 +6,10 @@ from typing import NamedTuple
 
 
 class Listing(NamedTuple):
-    """``module``: below `synapse_git.cli`. ``summary``: the first sentence of the command's help."""
+    """A command's row in the catalog.
+
+    ``module``: below `synapse_git.cli`. ``summary``: the first sentence of the command's help.
+    """
 
     module: str
     summary: str = ""

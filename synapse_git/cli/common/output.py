@@ -41,7 +41,7 @@ def result(text: str) -> None:
 
 
 def structure(value: object) -> None:
-    """``value``, or the hub's own document as it came, as JSON on a line. Raises: OSError, as `result`."""
+    """Print ``value`` as a line of JSON. Bytes from the hub are printed unchanged. Raises: OSError, as `result`."""
     result(value.decode().rstrip("\n") if isinstance(value, bytes) else json.dumps(value))
 
 

@@ -43,6 +43,7 @@ class WriterCommand(Command):
     """A command with the arguments ``writer`` and ``paths``. What follows ``--`` is a path, never the writer."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse the arguments, and take everything after ``--`` as paths."""
         end = args.index("--") if "--" in args else len(args)
         rest = super().parse_args(ctx, args[:end])
         ctx.meta[OPERANDS_BEFORE_DASHES] = len(ctx.params.get("paths") or ())
@@ -329,7 +330,7 @@ def mention_worktrees(context: Context, work: Work, writers: Sequence[str], type
 
 
 def where_lines_are(context: Context, work: Work, writers: Sequence[str], typed: CommandLine) -> Work:
-    """``work``, unless the agents among ``writers`` have changes only in another worktree.
+    """Find the worktree with the changes of the agents among ``writers``. That is ``work``, unless it has none.
 
     The person's changes are not looked for, since `you` stands for every edit by hand. Raises as `one_of`.
     """
@@ -398,6 +399,7 @@ class WantedFiles:
         return False
 
     def document(self) -> dict[str, Any]:
+        """Return the JSON key ``unreadable``, if there are such files."""
         return {"unreadable": repo_paths.paths_to_wire(sorted(self.unreadable))} if self.unreadable else {}
 
 

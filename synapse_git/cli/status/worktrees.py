@@ -29,7 +29,10 @@ WATCHER = "watcher"
 
 
 class Worktree(NamedTuple):
-    """``listed``: the hub's document, None if the hub has not met it. ``repository``: the shared git dir."""
+    """A worktree as `status` shows it.
+
+    ``listed``: the hub's document, None if the hub has not met it. ``repository``: the shared git dir.
+    """
 
     root: str
     repository: str
@@ -38,10 +41,12 @@ class Worktree(NamedTuple):
 
     @property
     def is_gone(self) -> bool:
+        """Whether the hub still lists a worktree that no longer exists."""
         return bool(self.listed and self.listed.gone)
 
 
 def root_of(listed: Listed) -> str:
+    """Decode the worktree's root into a file system path."""
     return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(listed.root)))
 
 
@@ -123,7 +128,7 @@ def _standing(listed: Listed) -> str:
 
 
 def with_branches(known: Sequence[Listed], here: Checkout | None) -> list[Worktree]:
-    """``known``, and all other worktrees of their repositories and of that of ``here``."""
+    """List the worktrees of the ``known`` repositories, or else of ``here``, with the state of their branches."""
     states: dict[str, dict[str, BranchState]] = defaultdict(dict)
     repositories = {listed.repository for listed in known if not listed.gone} - {""}
     for repository in repositories or ([here.outer.common_dir] if here else []):
@@ -144,6 +149,7 @@ def matters(listed: Listed) -> bool:
 
 
 def lacks_agent_hooks(listed: Listed) -> bool:
+    """Check whether a worktree has Git's hooks, but those of no coding agent."""
     return GUARD in listed.layers and not listed.tools
 
 

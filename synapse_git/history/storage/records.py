@@ -183,7 +183,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def author(self) -> Writer:
-        """``writer``, marked as Git's if Git only moved lines."""
+        """The writer to credit with this change, marked as Git's if Git only moved lines."""
         return msgspec.structs.replace(self.writer, how="git") if self.moved else self.writer
 
     @property

@@ -65,10 +65,12 @@ class Agent(Writer, frozen=True, kw_only=True):
 
     @property
     def is_visitor(self) -> bool:
+        """Whether only its name is known: it has no state, work, claim or wait."""
         return super().is_visitor and not self.tasks and not self.waits
 
     @property
     def claimed(self) -> str:
+        """A summary of the agent's claims: the first note, or else their paths."""
         for task in self.tasks:
             if task.note:
                 return task.note

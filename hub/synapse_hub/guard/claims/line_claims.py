@@ -27,7 +27,10 @@ _CLAIMING_S = 1.0
 
 
 class LineClaims:
-    """Paths are as Git calls them in ``here``, whose history ``recorder`` keeps. Methods may raise `CheckoutError`."""
+    """Decides where a claim protects only its holder's lines.
+
+    Paths are as Git calls them in ``here``, whose history ``recorder`` keeps. Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, services: Services, sessions: Sessions) -> None:
         self._services = services

@@ -44,7 +44,9 @@ log = logging.getLogger("synapse_hub")
 
 
 class LossReports:
-    """``had_yes``: was a call of one of these agents running with the person's yes at that Unix time?
+    """Reports lost work to the agents concerned, and in the log.
+
+    ``had_yes``: was a call of one of these agents running with the person's yes at that Unix time?
 
     ``asked_about``: the absolute paths that the question for it was about.
     """
@@ -66,7 +68,10 @@ class LossReports:
         self._lock = threading.Lock()
 
     def report(self, history: RepositoryHistory, *, at_once: bool = False) -> bool:
-        """False if some loss has to wait. ``at_once``: an agent is about to go on. Raises: CheckoutError."""
+        """Report the history's new losses.
+
+        False if some loss has to wait. ``at_once``: an agent is about to go on. Raises: CheckoutError.
+        """
         store = history.store
         with self._lock:
             found = store.unreported_removals()

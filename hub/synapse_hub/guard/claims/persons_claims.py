@@ -23,7 +23,10 @@ from synapse_hub.service.services import Services
 
 
 class PersonsClaims:
-    """Paths are spelled as in claims. A yes is stored with what the session has heard, so it outlasts the hub."""
+    """Tracks which agents may work under the person's claims.
+
+    Paths are spelled as in claims. A yes is stored with what the session has heard, so it outlasts the hub.
+    """
 
     def __init__(self, services: Services, sessions: Sessions) -> None:
         self._claims = services.claims
@@ -35,6 +38,7 @@ class PersonsClaims:
         services.consent = self
 
     def is_person(self, name: str) -> bool:
+        """Check whether this is the person's own name, ``user@host``."""
         return name == self.name
 
     def is_typed(self, claim: Claim) -> bool:

@@ -51,11 +51,13 @@ class Codex(ClaudeShaped):
         return "turn_id" in payload or transcript is None or os.path.basename(str(transcript)).startswith("rollout-")
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        """Parse a hook's payload, and mark a call that will run without a permission prompt."""
         hook_event = super().read(payload, event)
         never_asks = payload.get("permission_mode", _NEVER_ASKS) == _NEVER_ASKS
         return hook_event._replace(unasked=never_asks and hook_event.moment is Moment.BEFORE and not hook_event.edits)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        """Add the tool's command, and the edits of any patch in it, to the event."""
         command = given.get("command")
         if isinstance(command, list) and all(isinstance(word, str) for word in command):
             command = command[-1] if command else ""  # the words of a command: a shell's script is the last of them
@@ -66,6 +68,7 @@ class Codex(ClaudeShaped):
         return super().with_tool(found, tool, {**given, "command": command})
 
     def logged_interrupt(self, entry: Mapping[str, Any]) -> str | None:
+        """Detect an aborted turn in a transcript entry. Returns its error message or '', and None for other entries."""
         if entry.get("type") != "event_msg":
             return None
         match entry.get("payload"):
@@ -78,6 +81,7 @@ class Codex(ClaudeShaped):
         return None
 
     def logged_prompt(self, entry: Mapping[str, Any]) -> str | None:
+        """Return the user's prompt in a transcript entry, or None."""
         match entry.get("payload"):
             case {"type": "user_message", "message": str(prompt)}:
                 return prompt

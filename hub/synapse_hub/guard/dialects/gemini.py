@@ -43,6 +43,7 @@ class Gemini(Dialect):
         return "timestamp" in payload and bool(_TRANSCRIPT.search(str(payload.get("transcript_path"))))
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        """Parse a hook's payload, and detect cancelled calls and failed edits."""
         found = super().read(payload, event)
         response = payload.get("tool_response")
         interrupted = isinstance(response, dict) and response.get("returnDisplay") == _CANCELLED
@@ -51,6 +52,7 @@ class Gemini(Dialect):
         return found._replace(prompt=_HOOK_CONTEXT.sub("", found.prompt), interrupted=interrupted, failed=failed)
 
     def logged_interrupt(self, entry: Mapping[str, Any]) -> str | None:
+        """Detect an interrupt in a transcript entry: '' if it is one, else None."""
         if entry.get("type") == "info" and entry.get("content") == _INTERRUPTED:
             return ""
         return None

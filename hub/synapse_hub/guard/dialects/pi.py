@@ -34,6 +34,7 @@ class Pi(Dialect):
     reads_at_prompt = True
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        """Parse a payload from our Pi extension."""
         found = super().read(payload, event)
         if payload.get("aborted") is True:
             found = found._replace(moment=Moment.INTERRUPT)
@@ -49,6 +50,7 @@ class Pi(Dialect):
         )
 
     def deny(self, reason: str) -> dict[str, Any]:
+        """Build the answer that blocks the tool call."""
         return {"reason": reason}
 
 

@@ -40,9 +40,11 @@ class Qwen(ClaudeShaped):
     silent_at_exit = True  # under `qwen -p`
 
     def has_sent(self, payload: Mapping[str, Any]) -> bool:
+        """Check whether the payload comes from Qwen Code."""
         return "timestamp" in payload and bool(_TRANSCRIPT.search(str(payload.get("transcript_path"))))
 
     def read(self, payload: Mapping[str, Any], event: str) -> AgentEvent:
+        """Parse a hook's payload. Detect new subagents, and tell a prompt from the end of a batch of tools."""
         # Its list of background tasks does not say of which kind they are.
         found = super().read(payload, event)._replace(left_running=None)
         if found.moment is Moment.BEFORE and payload.get("tool_name") == "agent":
@@ -59,6 +61,7 @@ class Qwen(ClaudeShaped):
         return found._replace(prompt=text(payload, "submitted_prompt") or found.prompt, ran_s=0.0)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        """Add the tool's input to the event, also for Qwen Code's worktree tools."""
         if tool == "enter_worktree":  # as a tool that may write anything, it is credited with the worktree
             return found._replace(tool=tool)
         if tool == "exit_worktree" and given.get("action") == "remove":

@@ -14,7 +14,9 @@ from synapse_hub.service.callers import digest
 
 
 class Author(NamedTuple):
-    """``session``: the proof of its session; ``has_agents``: it is who agents here work for.
+    """The agent or person who makes a change.
+
+    ``session``: the proof of its session; ``has_agents``: it is who agents here work for.
 
     Somebody who goes by a name of its own in this shell is another person.
     ``picks_writers``: Git runs for `synapse-git commit`, which has been told whose work to commit.

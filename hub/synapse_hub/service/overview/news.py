@@ -102,4 +102,5 @@ def _holders(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSee
 
 
 def shown_paths(paths: Iterable[WirePath]) -> list[str]:
+    """Format the first few paths for display."""
     return [show(from_wire(path)) for path in islice(paths, SHOWN_PATHS)]

@@ -63,6 +63,7 @@ class MachineClaims:
         return self._team.edits(namespace) == "warn"
 
     def is_in_team(self, namespace: str) -> bool:
+        """Check whether the namespace belongs to one of this hub's teams."""
         return namespace in self._team.settings.namespaces
 
     def forwarded(self) -> list[Claim]:
@@ -87,6 +88,7 @@ class MachineClaims:
         return combined
 
     def owned(self, agent: str) -> list[Claim]:
+        """List the agent's live claims."""
         return [*self.state().owned(agent, self._hub.now())]
 
     def in_worktree(self, worktree: str) -> list[Claim]:
@@ -183,6 +185,7 @@ class MachineClaims:
                 await self.note_taken(claim.key, worktree, paths)
 
     def note_unanswered(self, agent: str, namespace: str, paths: Collection[str]) -> None:
+        """Remember the paths whose claim the team's owner has not answered."""
         for path in paths:
             self.unanswered[namespace, agent, path] = None
         trim(self.unanswered, _MAX_UNANSWERED)
@@ -205,6 +208,7 @@ class MachineClaims:
         return self._publish(before, after)
 
     async def end_all(self, claims: Collection[Claim]) -> None:
+        """End these claims concurrently."""
         await asyncio.gather(*map(self.end, claims))
 
     async def end_holds_within(self, task: Claim) -> None:

@@ -143,7 +143,7 @@ class MixedCalls:
         return None
 
     def cause(self, reading: Reading, cause: Cause) -> Cause:
-        """``cause``, made doubtful if the file may have lines of Git's that cannot be told from the call's own."""
+        """Mark ``cause`` as doubtful if the file may have lines from Git that cannot be told from the call's own."""
         if not _may_be_mixed(reading, cause):
             return cause
         applied = (*cause.stashes, *self._stashes.dropped_since(cause.began))

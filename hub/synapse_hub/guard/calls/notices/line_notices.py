@@ -34,7 +34,7 @@ _MAX_NAME_CHARACTERS = 40
 
 
 class LineNotices:
-    """Methods may raise `CheckoutError`."""
+    """Tells agents when another has changed their uncommitted lines. Methods may raise `CheckoutError`."""
 
     def __init__(self, guard: Guard) -> None:
         self._hub = guard.services.hub
@@ -44,7 +44,7 @@ class LineNotices:
         self._lines = guard.claims.lines
 
     def after_call(self, agent: str, here: Checkout, began: float) -> None:
-        """``began``: the Unix time at which the call did."""
+        """Notify the agents whose lines this call has changed. ``began`` is its start, in Unix seconds."""
         if not os.path.isdir(here.git_dir):
             return
         recorder = self._work.checkout(here).recorder

@@ -33,6 +33,7 @@ class RunningRecords:
         self._approved = deque[tuple[RunningCall, float]](maxlen=_MAX_ENDED_CALLS)
 
     def open_calls(self, agent: str) -> list[RunningCall]:
+        """List the agent's own foreground calls. Empty if their record has a newer format."""
         with suppress(NewerFormat):
             return [call for call in running_calls.of(self._env, agent) if call.agent == agent and not call.background]
         return []

@@ -60,6 +60,7 @@ def place(scene: Scene, here: Checkout, path: str) -> Iterator[Fact]:
 
 
 def written(scene: Scene, effect: Writes) -> Iterator[Fact]:
+    """Find the work that writing a file puts at risk."""
     for here, inner in scene.checkouts.locate([effect.path]):
         scene.touch(here, inner, spelled=True)
         yield from place(scene, here, effect.path)
@@ -85,6 +86,7 @@ def written_back(scene: Scene, here: Checkout, full_path: str) -> Iterator[Loss]
 
 
 def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:
+    """Find the work that removing these paths puts at risk."""
     full = git_dir_lookups.unlinked(effect.paths)
     folders = [path for path in full if os.path.isdir(path) and not os.path.islink(path)]
     nested = list(_checkouts_in(scene, folders))
@@ -116,6 +118,7 @@ def removed(scene: Scene, effect: Removes) -> Iterator[Fact]:
 
 
 def discarded(scene: Scene, here: Checkout, directory: str, effect: Discards) -> Iterator[Fact]:
+    """Find the work that a Git command would discard, also in the submodules that it reaches."""
     if effect.submodules != "no":
         inner = Discards(EVERYTHING, effect.files, effect.source, submodules="too")
         tree = scene.work.checkout(here).recorder.tree
@@ -171,6 +174,7 @@ def given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
 
 
 def cleaned(scene: Scene, here: Checkout, directory: str, effect: Cleans) -> Iterator[Fact]:
+    """Find the work that `git clean` would delete, by a dry run."""
     known = [word for word in effect.arguments if word != UNKNOWN_PATHSPEC]
     typed = known[known.index("--") + 1 :]
     if not os.path.isdir(directory) or (UNKNOWN_PATHSPEC in effect.arguments and not typed):
