@@ -39,7 +39,7 @@ def test_status_json_has_claims_and_worktrees_and_all_pages(held: Box) -> None:
     for number in range(101):
         hub_client.command(held.env, "/v2/claim", {**body, "task_id": f"t{number}", "paths": [f"docs/{number}"]})
     found = held.synapse("status", "--json").json()
-    assert set(found) == {"agents", "branches", "claims", "needs_you", "worktrees", "warnings"}
+    assert set(found) == {"agents", "branches", "claims", "needs_you", "worktrees", "warnings", "waits"}
     assert len(found["claims"]) == 102
     (worktree,) = found["worktrees"]
     assert (worktree["root"], worktree["branch"], worktree["layers"]) == (str(held.cwd), "main", [])

@@ -80,7 +80,7 @@ def test_a_refusal_is_a_problem_document(wire: Wire) -> None:
     assert conflict.pop("lease_expires_at") > problem["now"]
     assert conflict == {
         "task_id": "t1", "namespace": "", "owner": "ana", "paths": ["src"], "worktree": "wt:x", "note": "refactoring",
-        "changed": ["src/a"], "changed_total": 1,
+        "epoch": 1, "changed": ["src/a"], "changed_total": 1,
     }  # fmt: skip
 
 

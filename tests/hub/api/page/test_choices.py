@@ -122,8 +122,8 @@ def test_the_live_view_keeps_files_that_you_may_have_saved(box, generated):
 
 def test_the_live_view_offers_only_this_turn(box, neighbours):
     with live_view(box) as type_until:
-        type_until("", ".sort")
-        type_until("\tjjj", "+.night")
+        type_until("", "Turn 1")
+        type_until("\tjjj", "▶ Turn 1")
         assert "-.night {" in type_until("u", "[y/o/a/N]")
         type_until("o\n", "Press Enter")
     assert neighbours.read_text() == BASE + SORT
