@@ -90,7 +90,7 @@ def not_yours(context: Context, task: str) -> Refused:
 def not_held(context: Context, task: str) -> Refused:
     """The refusal for a task that nobody holds. It says how to get a checkpoint that is left."""
     here, again = context.checkout_if_any, context.typed(f"claim -t {texts.shell(task)} PATH")
-    fix = "It was released, or it expired. See: synapse-git log"
+    fix = "It was released, it expired, or it has another name. See: synapse-git log"
     if here and here.owned_elsewhere():  # only the owner knows
         fix += f". If it has left a checkpoint, a new claim gets that: {again}"
     elif here and context.query("/v2/claims", namespace=here.namespace(), task_id=task).document.get("checkpoint_kept"):
