@@ -21,10 +21,10 @@ from pathlib import Path
 from typing import Any, NamedTuple, Self
 from unittest import mock
 
-from synapse_git.base import deadlines
 from synapse_git.cli import app
 from synapse_git.client import hub_client
 from synapse_git.repo import checkout_ids
+from tests.support.preloaded_hub import DEADLINE_VARIABLE
 
 PROGRAMS = Path(sys.executable).parent
 """Where this environment's executables lie, `synapse-git` among them."""
@@ -82,7 +82,7 @@ class Box:
         self._runtime: Path = hub_of._runtime if hub_of else Path(tempfile.mkdtemp(prefix="box-", dir="/tmp"))
         self._guest = hub_of is not None
         self.env = _environment(self.home, self._runtime)
-        self.env[deadlines.VARIABLE] = str(self.deadline_factor)
+        self.env[DEADLINE_VARIABLE] = str(self.deadline_factor)
         if hub_of:
             self.env["XDG_STATE_HOME"] = hub_of.env["XDG_STATE_HOME"]
         self.state = Path(self.env["XDG_STATE_HOME"]) / "synapse-git"

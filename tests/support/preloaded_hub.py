@@ -25,8 +25,8 @@ from threading import Lock
 from typing import Any
 from unittest import mock
 
-from synapse_git.base import deadlines
-
+# Not imported from the product, since `tests.comparison` runs these tests with an earlier release too.
+DEADLINE_VARIABLE = "SYNAPSE_TEST_DEADLINE_FACTOR"
 _PROGRAM = ["-I", "-m", "synapse_hub"]
 _RUN = ["run", "--detach"]
 _ON_JOURNAL = ("verify", "export", "import", "share", "standby")
@@ -52,7 +52,7 @@ def forked_hubs(deadline_factor: int = 1) -> Iterator[set[int]]:
         return
     spawn, run, lock, adopt = os.posix_spawn, subprocess.run, Lock(), ctypes.CDLL(None).prctl
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    stretched = os.environ | {deadlines.VARIABLE: str(deadline_factor)}
+    stretched = os.environ | {DEADLINE_VARIABLE: str(deadline_factor)}
     with ours, theirs, subprocess.Popen([sys.executable, "-I", __file__], stdin=theirs, env=stretched) as parent:
         theirs.close()
         ours.recv(_MESSAGE_BYTES)  # its imports must not count against the deadline of the first hub's start
@@ -68,7 +68,7 @@ def forked_hubs(deadline_factor: int = 1) -> Iterator[set[int]]:
                     adopt(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
 
         def posix_spawn(path: str, argv: list[str], env: Mapping[str, str], **given: Any) -> int:
-            has_other_factor = env.get(deadlines.VARIABLE) not in (None, str(deadline_factor))
+            has_other_factor = env.get(DEADLINE_VARIABLE) not in (None, str(deadline_factor))
             if argv[1:] != [*_PROGRAM, *_RUN] or has_other_factor or parent.poll() is not None:
                 return spawn(path, argv, env, **given)
             log = next(source for _, source, target in given["file_actions"][1:] if target == 1)
