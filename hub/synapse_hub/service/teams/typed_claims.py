@@ -5,8 +5,6 @@ Spec: INV-ME-2
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-
 from msgspec.structs import replace
 
 from synapse_git.base.repo_paths import ROOT
@@ -22,35 +20,7 @@ from synapse_hub.service.teams.claim_records import narrowed, paths_of
 from synapse_hub.writer import Answered
 
 
-async def take(
-    services: Services,
-    command: TakeClaim,
-    typed_in: str,
-    check: Callable[[ProbeClaim], Awaitable[Answered]],
-    grant: Callable[[TakeClaim], Awaitable[bool]],
-) -> Answered | None:
-    """Have a claim granted once the others in its checkout allow it. Returns their refusal, if there is one.
-
-    ``check`` decides a probe on this hub, and may wait. ``grant`` asks the hub that grants, and tells whether it has.
-    """
-    key, began = (command.namespace, command.task_id), services.hub.now()
-    if refusal := _refusal_by_team_claims(services, command):
-        return Answered(refusal, services.hub.state.seq, began)
-    probe = _probe_for(services, command, typed_in)
-    if probe is None:
-        if await grant(command) and command.paths is not None:
-            await services.claims.note_taken(key, "", command.paths or (ROOT,))
-        return None
-    answered = await check(probe)
-    if isinstance(answered.outcome, Refusal):
-        return answered
-    if command.wait_s and (waited_s := int(answered.now - began)):
-        command = replace(command, wait_s=max(0.0, command.wait_s - waited_s))
-    before = services.claims.state().claims.get(key)
-    return await _confirm(services, probe, before) if await grant(command) else None
-
-
-def _probe_for(services: Services, command: TakeClaim, typed_in: str) -> ProbeClaim | None:
+def probe_for(services: Services, command: TakeClaim, typed_in: str) -> ProbeClaim | None:
     """The check of a team's claim against the holds in its checkout; None if the grant itself sees them all."""
     if command.paths is None or not services.claims.is_in_team(command.namespace):
         return None
@@ -61,7 +31,7 @@ def _probe_for(services: Services, command: TakeClaim, typed_in: str) -> ProbeCl
     return made_from(command, ProbeClaim, worktree=worktree)
 
 
-def _refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | None:
+def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | None:
     """Check a claim that stays on this machine, as a landing's does, against the team's claims from its checkout."""
     claims, entry = services.claims, services.hub.state.worktrees.get(command.worktree or "")
     if entry is None or command.paths is None or command.namespace == entry.namespace:
@@ -91,7 +61,7 @@ def _state_of(claims: list[Claim]) -> State:
     return state
 
 
-async def _confirm(services: Services, probe: ProbeClaim, before: Claim | None) -> Answered | None:
+async def confirm(services: Services, probe: ProbeClaim, before: Claim | None) -> Answered | None:
     """Note the checkout of a granted claim. If an edit there was quicker, give the new paths back and refuse.
 
     ``before``: what the task held until the grant.
