@@ -6,11 +6,11 @@ import asyncio
 from contextlib import suppress
 
 from synapse_hub.core.commands import Command
-from synapse_hub.waiting_claims import Patience
+from synapse_hub.waiting_claims import Deadline
 from synapse_hub.writer import Answered, Hub
 
 
-def transact(hub: Hub, command: Command, patience: Patience | None = None) -> asyncio.Future[Answered]:
+def transact(hub: Hub, command: Command, deadline: Deadline | None = None) -> asyncio.Future[Answered]:
     """The durable outcome of ``command``. Cancelling the future does not withdraw the command."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[Answered] = loop.create_future()
@@ -19,7 +19,7 @@ def transact(hub: Hub, command: Command, patience: Patience | None = None) -> as
         with suppress(RuntimeError):  # the loop has ended, so nobody is waiting
             loop.call_soon_threadsafe(_deliver, future, answered)
 
-    hub.submit(command, reply, patience)
+    hub.submit(command, reply, deadline)
     return future
 
 

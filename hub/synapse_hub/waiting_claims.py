@@ -14,6 +14,7 @@ import msgspec
 from synapse_git.base.constants import COMMAND, MAX_WAITERS
 from synapse_hub.core import refusals
 from synapse_hub.core.claim import TaskKey
+from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.events import ClaimGranted, ClaimRevoked, Event, TaskHandedOff
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import State
@@ -22,8 +23,8 @@ from synapse_hub.core.state import State
 _PASSING = ("LEASE_LIVE", "SCOPE_CONFLICT")
 
 
-class Patience(msgspec.Struct, frozen=True):
-    """How long a request waits, in lease-clock seconds, and whether its asker is still there."""
+class Deadline(msgspec.Struct, frozen=True):
+    """When a waiting claim gives up: at ``until`` on the lease clock, or once its client is not ``alive``."""
 
     until: float
     alive: Callable[[], bool]
@@ -33,7 +34,7 @@ class Waiter(msgspec.Struct, frozen=True):
     """A refused claim that waits. ``owners``: whom it waits for; ``tasks``: what has to end."""
 
     agent: str
-    patience: Patience
+    deadline: Deadline
     refusal: Refusal
     owners: frozenset[str]
     tasks: frozenset[TaskKey]
@@ -56,12 +57,13 @@ class WaitingRoom(Generic[T]):
 
     def next_at(self) -> float | None:
         """When the first wait times out."""
-        return min((waiter.patience.until for waiter in self._waiters.values()), default=None)
+        return min((waiter.deadline.until for waiter in self._waiters.values()), default=None)
 
-    def admit(self, one: T, agent: str, patience: Patience, refusal: Refusal, now: float) -> Refusal | None:
+    def admit(self, one: T, command: TakeClaim, deadline: Deadline, refusal: Refusal, now: float) -> Refusal | None:
         """Let a refused request (go on to) wait; a refusal where it must not: nothing passing, over, a circle."""
-        if refusal.reason not in _PASSING or patience.until <= now or not patience.alive():
+        if refusal.reason not in _PASSING or deadline.until <= now or not deadline.alive():
             return refusal
+        agent = command.agent
         # What was taken away ends by itself, and so does a command, whatever its holder waits for.
         owners = frozenset(
             conflict.claim.owner
@@ -74,7 +76,7 @@ class WaitingRoom(Generic[T]):
         if len(self._waiters) >= MAX_WAITERS and one not in self._waiters:
             return Refusal("QUOTA_EXCEEDED", f"{MAX_WAITERS} claims wait already", "Try again later")
         tasks = frozenset(conflict.claim.key for conflict in refusal.conflicts)
-        self._waiters[one] = Waiter(agent, patience, refusal, owners, tasks)
+        self._waiters[one] = Waiter(agent, deadline, refusal, owners, tasks)
         return None
 
     def _reaches(self, owners: Iterable[str], agent: str) -> bool:
@@ -100,11 +102,11 @@ class WaitingRoom(Generic[T]):
         return {task for waiter in self._waiters.values() for task in waiter.tasks}
 
     def ended(self, now: float) -> list[tuple[T, Refusal]]:
-        """Those whose patience or connection is over, each with why it waited."""
+        """Those whose deadline or connection is over, each with why it waited."""
         return [
             (one, waiter.refusal)
             for one, waiter in self._waiters.items()
-            if waiter.patience.until <= now or not waiter.patience.alive()
+            if waiter.deadline.until <= now or not waiter.deadline.alive()
         ]
 
 

@@ -30,7 +30,7 @@ from synapse_hub.core.state import State, apply_all
 from synapse_hub.journal.journal import Journal, JournalBroken, Mark
 from synapse_hub.journal.rows_and_snapshots import Snapshot, capture
 from synapse_hub.journal.sqlite_store import LedByAnother, StoreError
-from synapse_hub.waiting_claims import DueLeases, Patience, WaitingRoom
+from synapse_hub.waiting_claims import Deadline, DueLeases, WaitingRoom
 
 MAX_BATCH = 256
 # Upper bounds of the histogram of batch durations in the metrics.
@@ -42,9 +42,9 @@ _LONGEST_SLEEP_S = 30.0
 # While somebody waits, connections are looked at this often.
 _WAITING_SLEEP_S = 1.0
 _SWEEP_CHUNK = 500
-# Old rows are forgotten a chunk at a time: after a moment without requests, or after so many batches.
-_TIDY_PAUSE_S = 0.05
-_TIDY_AFTER_BATCHES = 32
+# Compaction deletes old rows a chunk at a time: after a moment without requests, or after so many batches.
+_COMPACT_PAUSE_S = 0.05
+_COMPACT_AFTER_BATCHES = 32
 
 log = logging.getLogger("synapse_hub")
 
@@ -69,7 +69,7 @@ class Ticket:
 
     command: Command
     reply: Reply = lambda _: None
-    patience: Patience | None = None
+    deadline: Deadline | None = None
 
 
 class Hub:
@@ -107,8 +107,8 @@ class Hub:
         # Tasks that ended, or hold less than before, for those who wait for them.
         self._freed: set[TaskKey] = set()
         self._capturing = False
-        # Is there anything to forget, and how many batches were written since the last time?
-        self._untidy, self._untidied = True, 0
+        self._needs_compaction = True
+        self._batches_since_compaction = 0
         self._suspect_batch = ""
         # A shared journal has another leader when the hub starts, or none.
         self._shared = self._behind = not journal.leads
@@ -205,13 +205,13 @@ class Hub:
         self._inbox.put(None)
         self._writer.join()
 
-    def submit(self, command: Command, reply: Reply = lambda _: None, patience: Patience | None = None) -> None:
+    def submit(self, command: Command, reply: Reply = lambda _: None, deadline: Deadline | None = None) -> None:
         """Queue ``command``; ``reply`` is called once, from the writer's thread, when its outcome is durable.
 
-        A caller that goes away changes nothing: what was committed stays (Spec: INV-JA-3). With ``patience`` a claim
-        that others are in the way of waits for them to end.
+        A caller that goes away changes nothing: what was committed stays (Spec: INV-JA-3). A blocked claim waits
+        until ``deadline`` for the others to end.
         """
-        self._inbox.put(Ticket(command, reply, patience))
+        self._inbox.put(Ticket(command, reply, deadline))
 
     def transact(self, command: Command) -> Answered:
         """`submit` and wait."""
@@ -246,7 +246,8 @@ class Hub:
             self._transact_batch([Ticket(ExpireDue(tasks=tuple(due)))])
         self._serve_waiting(final=not more)
         if self.granting:
-            self._tidy(busy=bool(tickets))
+            self._snapshot_if_due()
+            self._compact(busy=bool(tickets))
         return more
 
     def _take(self) -> tuple[list[Ticket], bool]:
@@ -269,8 +270,8 @@ class Hub:
     def _pause(self) -> float | None:
         if not self.granting:
             return _RECOVER_S
-        if self._untidy:
-            return _TIDY_PAUSE_S
+        if self._needs_compaction:
+            return _COMPACT_PAUSE_S
         due = [at for at in (self._due.next_at(), self._room.next_at()) if at is not None]
         if self._shared:
             due.append(self.now() + _RECOVER_S)  # another hub may have taken over
@@ -285,7 +286,7 @@ class Hub:
         began = time.monotonic()
         self._deciding_since = self.now()
         candidate, events, answers = self._state, list[Event](), list[Answered]()
-        anybody_waits = len(self._room) or any(ticket.patience for ticket in tickets)
+        anybody_waits = len(self._room) or any(ticket.deadline for ticket in tickets)
         for ticket in tickets:
             self._last_now = now = self.now()
             outcome = decide(candidate, ticket.command, now)
@@ -323,10 +324,10 @@ class Hub:
             self._notify(events)
 
     def _answer(self, ticket: Ticket, answer: Answered) -> None:
-        """Reply, or let a refused claim that has patience wait."""
+        """Reply, or let a refused claim wait until its deadline."""
         outcome = answer.outcome
-        if ticket.patience and isinstance(outcome, Refusal):
-            refused = self._room.admit(ticket, _inner(ticket).agent, ticket.patience, outcome, answer.now)
+        if ticket.deadline and isinstance(outcome, Refusal):
+            refused = self._room.admit(ticket, _inner(ticket), ticket.deadline, outcome, answer.now)
             if refused is None:
                 return
             answer = replace(answer, outcome=refused)
@@ -384,21 +385,23 @@ class Hub:
             self._term = self._journal.term
             self._begin()
 
-    def _tidy(self, *, busy: bool) -> None:
-        """Take a snapshot if it is due, beside the writer: the state does not change under it. Then forget old rows
-        when nobody waits for an answer, and now and then even so: load may never end.
-        """
+    def _snapshot_if_due(self) -> None:
+        """Capture a snapshot in another thread. The state is immutable, so the writer can go on."""
         if not self._capturing and self._journal.snapshot_due():
             self._capturing = True
             state, head = self._state, self._journal.head
             threading.Thread(target=lambda: self._inbox.put(capture(state, head)), name="snapshot", daemon=True).start()
-        self._untidied += busy
-        if self._untidy and (not busy or self._untidied >= _TIDY_AFTER_BATCHES):
-            self._untidied = 0
+
+    def _compact(self, *, busy: bool) -> None:
+        """Delete a chunk of old rows while nobody waits for an answer, and now and then under constant load."""
+        if busy:
+            self._batches_since_compaction += 1
+        if self._needs_compaction and (not busy or self._batches_since_compaction >= _COMPACT_AFTER_BATCHES):
+            self._batches_since_compaction = 0
             try:
-                self._untidy = self._journal.tidy()
+                self._needs_compaction = self._journal.compact()
             except StoreError as error:
-                self._untidy = False
+                self._needs_compaction = False
                 log.warning("the journal could not be compacted: %s", error)
 
     def _keep(self, snapshot: Snapshot) -> None:
@@ -406,7 +409,7 @@ class Hub:
         self._capturing = False
         try:
             self._journal.keep(snapshot)
-            self._untidy = True
+            self._needs_compaction = True
         except StoreError as error:
             log.warning("a snapshot could not be kept: %s", error)
 

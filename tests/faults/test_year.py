@@ -53,7 +53,7 @@ def scaled(monkeypatch: pytest.MonkeyPatch) -> None:
     """Fewer rows are kept where fewer are written."""
     monkeypatch.setattr(journal, "SNAPSHOT_EVERY", journal.SNAPSHOT_EVERY // SCALE)
     monkeypatch.setattr(journal, "KEPT_EVENTS", journal.KEPT_EVENTS // SCALE)
-    monkeypatch.setattr(writer, "_TIDY_PAUSE_S", 0.0005)
+    monkeypatch.setattr(writer, "_COMPACT_PAUSE_S", 0.0005)
     monkeypatch.setattr(sqlite_store, "MAX_HISTORY_ROWS", sqlite_store.MAX_HISTORY_ROWS // SCALE // 2)
 
 
@@ -93,7 +93,7 @@ def lived(rig: Rig, days: Iterable[int]) -> Size:
 
 def tidied(rig: Rig) -> None:
     """Give compaction the quiet moments that a day has."""
-    until(lambda: not (rig.hub._capturing or rig.hub._untidy), PATIENCE_S)
+    until(lambda: not (rig.hub._capturing or rig.hub._needs_compaction), PATIENCE_S)
 
 
 def measured(rig: Rig) -> Size:

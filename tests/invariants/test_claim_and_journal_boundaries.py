@@ -28,7 +28,7 @@ from synapse_hub.journal import export_and_repair, journal
 from synapse_hub.journal.export_and_repair import restart
 from synapse_hub.journal.journal import Journal, JournalBroken, MarkFile, checked
 from synapse_hub.journal.rows_and_snapshots import GENESIS, capture, chain, restore, seal
-from synapse_hub.waiting_claims import DueLeases, Patience, WaitingRoom
+from synapse_hub.waiting_claims import Deadline, DueLeases, WaitingRoom
 from synapse_hub.writer import Hub
 from tests.hub.services import FakeClock, give, keyed, running, take
 from tests.invariants.test_journal import FailingStore, wait_until_granting
@@ -138,10 +138,10 @@ def test_inv_ll_1_the_hubs_clock_never_goes_back(tmp_path: Path) -> None:
 def test_only_what_time_may_heal_waits() -> None:
     """A scope that is no scope is none later either."""
     room = WaitingRoom[int]()
-    patience = Patience(100.0, lambda: True)
+    deadline = Deadline(100.0, lambda: True)
     refusal = Refusal("INVALID_SCOPE", "no paths")
-    assert room.admit(1, "ana", patience, refusal, 0.0) is refusal and len(room) == 0
-    assert room.admit(1, "ana", patience, Refusal("LEASE_LIVE", "held"), 0.0) is None
+    assert room.admit(1, take("t1", "ana"), deadline, refusal, 0.0) is refusal and len(room) == 0
+    assert room.admit(1, take("t1", "ana"), deadline, Refusal("LEASE_LIVE", "held"), 0.0) is None
 
 
 def test_inv_ll_2_an_extended_lease_is_swept_at_its_new_end_and_not_before() -> None:
@@ -250,7 +250,7 @@ def test_one_snapshot_alone_lets_nothing_be_forgotten(three: Path, monkeypatch: 
     opened = Journal(str(three))
     state = opened.replay()
     opened.keep(capture(state, opened.head))
-    assert not opened.tidy()
+    assert not opened.compact()
     assert len(list(opened._store.replay(0))) == 3
     opened.keep(capture(state, opened.head))
     opened.close()
@@ -288,7 +288,7 @@ def test_a_failed_append_wakes_those_who_wait(tmp_path: Path) -> None:
     with running(tmp_path, open_store=FailingStore) as rig:
         rig.answer(take("t1"))
         got: list[Any] = []
-        rig.hub.submit(take("t2", "ben"), got.append, Patience(rig.clock.at + 1000, lambda: True))
+        rig.hub.submit(take("t2", "ben"), got.append, Deadline(rig.clock.at + 1000, lambda: True))
         rig.do(ExpireDue(tasks=()))
         FailingStore.fail = "after"
         assert rig.reason(give("t1")) == "JOURNAL_UNAVAILABLE"

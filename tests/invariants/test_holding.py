@@ -14,7 +14,7 @@ from synapse_hub.core.commands import Command, HandOff, ReleaseClaim, SaveCheckp
 from synapse_hub.core.decide import decide
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.core.state import State
-from synapse_hub.waiting_claims import Patience
+from synapse_hub.waiting_claims import Deadline
 from synapse_hub.writer import Answered
 from tests.hub.services import FakeClock, Rig, give, keyed, running, take
 
@@ -158,7 +158,7 @@ class Asker:
     def __init__(self, rig: Rig, command: TakeClaim, seconds: float = 60.0) -> None:
         self.answered: list[Answered] = []
         self.there = True
-        rig.hub.submit(command, self.answered.append, Patience(rig.hub.now() + seconds, lambda: self.there))
+        rig.hub.submit(command, self.answered.append, Deadline(rig.hub.now() + seconds, lambda: self.there))
         settle(rig)
 
     @property
@@ -292,6 +292,6 @@ def test_waiting_many_and_releasing_serves_each_once(tmp_path: Path) -> None:
 
         for number in range(50):
             agent = f"w{number:02}"
-            rig.hub.submit(take(f"t-{agent}", agent), next_turn(agent), Patience(rig.hub.now() + 60, lambda: True))
+            rig.hub.submit(take(f"t-{agent}", agent), next_turn(agent), Deadline(rig.hub.now() + 60, lambda: True))
         rig.answer(give("t0", "a0"))
         assert done.wait(20) and order == sorted(order)

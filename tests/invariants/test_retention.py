@@ -42,7 +42,7 @@ def settle(rig: Rig) -> None:
     pause = threading.Event()
     for _ in range(400):
         rig.answer(ExpireDue(tasks=()))
-        if not rig.hub._capturing and not rig.hub._untidy:
+        if not rig.hub._capturing and not rig.hub._needs_compaction:
             return
         pause.wait(0.005)
 

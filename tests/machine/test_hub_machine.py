@@ -19,7 +19,7 @@ from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.core.state import State
 from synapse_hub.journal.rows_and_snapshots import Record
 from synapse_hub.journal.sqlite_store import SqliteStore, StoreError
-from synapse_hub.waiting_claims import Patience
+from synapse_hub.waiting_claims import Deadline
 from synapse_hub.writer import Answered
 from tests.faults.scale import times
 from tests.hub.services import FakeClock, Rig
@@ -164,7 +164,7 @@ class HubMachine(CoreMachine):
         self.arrivals += 1
         asked = take(f"newcomer {self.arrivals}", "uid:3", key, tree, paths, 60.0, False)
         one = Asleep(asked, self.now + seconds)
-        self.rig.hub.submit(asked, one.answers.put, Patience(one.until, lambda: True))
+        self.rig.hub.submit(asked, one.answers.put, Deadline(one.until, lambda: True))
         self.settle()
         self.waiting.append(one)
         self.serve()

@@ -200,7 +200,7 @@ class Journal:
         self._store.save_snapshot(snapshot)
         self._forgettable, self._snapshot_seq = self._snapshot_seq, snapshot.seq
 
-    def tidy(self) -> bool:
+    def compact(self) -> bool:
         """Delete one batch of old rows that the snapshots cover. True if there may be more. Raises: StoreError."""
         upto = min(self._forgettable, self._seq - KEPT_EVENTS)
         return upto > 0 and self._store.forget(upto, _FORGET_CHUNK) == _FORGET_CHUNK
