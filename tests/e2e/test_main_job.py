@@ -2,8 +2,10 @@
 
 import pytest
 
+from tests.hub.watch import watching
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.quick
 
@@ -28,3 +30,25 @@ def test_undo_and_redo_of_a_turn_leave_your_line(box, repo):
     assert file.read_text() == "mine = 0\na = 1\n"
     box.done("synapse-git", "redo")
     assert file.read_text() == "mine = 0\na = 1\nlimit = 2\n"
+
+
+def test_the_watcher_reports_an_edit_of_a_claimed_file(box, repo):
+    box.done("synapse-git", "claim", "src", agent="ana")
+    box.done("synapse-git", "claim", "docs", agent="ben")  # a holder who is alone is taken for the writer
+    until(lambda: watching.is_live(box))
+    box.write("src/a.py")
+    until(lambda: "src/a.py" in watching.foreign_edits(box))
+    assert "somebody changed src/a.py, held by ana" in box.done("synapse-git", "log")
+
+
+def test_an_agent_may_discard_only_its_own_work(box, repo):
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    agent = SimulatedAgent.started(box, route=InstalledHooks)
+    yours = box.write("src/a.py", "mine = 0\n")
+    reset = agent.run("git reset --hard", check=False)
+    assert "would discard the user's uncommitted edits in src/a.py" in reset.refusal
+    assert yours.read_text() == "mine = 0\n"
+
+    agent.write("draft.py")
+    agent.run("rm draft.py")
+    assert not (repo / "draft.py").exists()
