@@ -7,8 +7,10 @@
 #   run AGENT COMMAND        run a shell command
 #   answer AGENT             end the turn
 #   finish AGENT             end its session
+#   new_machine NAME         simulate another machine, with its own hub and a clone of this repository
+#   on NAME COMMAND…         run a command in that machine's clone
 #
-# Like Claude Code, each calls the hook, acts unless the hook objects, and calls it again. They print the hook's answer.
+# Like Claude Code, the agent calls the hook, acts unless the hook objects, and calls it again. The answers are printed.
 # No real session gets a name with a leading zero, such as claude-01.
 
 new_shop() {
@@ -17,6 +19,19 @@ new_shop() {
         git add . && git commit -qm 'A shop' && git config synapse.guard.brief false &&
         synapse-git install >/dev/null && synapse-git agents install claude >/dev/null
 }
+
+new_machine() {
+    git clone -q "$PWD" "../$1/shop" &&
+        printf '[user]\nname = %s\nemail = %s@example.com\n' "$1" "$1" >"../$1/.gitconfig"
+}
+
+# A machine is a home directory of its own, so a team made there leaves your real hub alone.
+on() (
+    cd "../$1/shop" || exit
+    shift
+    unset XDG_CONFIG_HOME XDG_DATA_HOME XDG_STATE_HOME XDG_CACHE_HOME SYNAPSE_HUB
+    HOME=${PWD%/shop} "$@"
+)
 
 prompt() { _hook UserPromptSubmit "$1" "\"prompt\": $(_json "$2")"; }
 
