@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Collection
 
 from msgspec.structs import replace
@@ -65,7 +66,8 @@ class Succession:
             first_id = earlier.first_id or earlier.id
             self._sessions.put(earlier._replace(id=event.session, first_id=first_id, pid=process, start=start))
             if event.source == "clear":
-                agent_tasks.forget(self._sessions.env, earlier.name)
+                # It has no task now, and is idle for whoever waits for its files.
+                agent_tasks.put(self._sessions.env, earlier.name, agent_tasks.AgentTask(since=time.time()))
 
     def _cleared_from(self, event: AgentEvent, replaced: AgentSession | None) -> AgentSession | None:
         """The session that had this id before a ``/clear``. None if it still runs elsewhere."""
