@@ -99,6 +99,7 @@ class SimulatedAgent:
         for ended in self.fire(event, json.dumps(payload).encode(), programs.tool_of(payload)):
             assert ended.code == 0, ended.text
             outcome = outcome.followed_by(answers.read(self.program, event, ended.out))
+        assert not outcome.permitted or "--wait 2h" in payload["tool_input"]["command"], "only a wait is permitted"
         if introduction := _INTRODUCTION.search(outcome.told):
             self.introductions.append(introduction[0].strip())
             rest = outcome.told.replace(introduction[0], "").strip()

@@ -38,6 +38,17 @@ class ClaudeAsks(_Showing):
     hook_specific_output: ClaudeQuestion
 
 
+class ClaudePermission(_Exact):
+    hook_event_name: Literal["PreToolUse"]
+    permission_decision: Literal["allow"]
+
+
+class ClaudePermits(_Showing):
+    """Spares the permission question. Only Claude Code may get this."""
+
+    hook_specific_output: ClaudePermission
+
+
 class ClaudeContext(_Exact):
     hook_event_name: Literal[
         "SessionStart",
@@ -138,6 +149,8 @@ def read(program: str, event: str, raw: str) -> Outcome:
             | (CursorTold() | CopilotTold() as note)
         ):
             return Outcome(told=note.additional_context, shown=shown)
+        case ClaudePermits():
+            return Outcome(permitted=True, shown=shown)
         case CursorBefore(permission="allow"):
             return Outcome()
     assert set(msgspec.json.decode(raw)) <= {"systemMessage"}
@@ -149,4 +162,6 @@ def _shape(program: str, event: str, raw: str) -> type[_Exact]:
         return ClaudeNoteBefore
     if (program, event) == ("claude", "PreToolUse") and '"permissionDecision":"ask"' in raw:
         return ClaudeAsks
+    if (program, event) == ("claude", "PreToolUse") and '"permissionDecision":"allow"' in raw:
+        return ClaudePermits
     return ANSWERS[program].get(event, Nothing)

@@ -20,7 +20,7 @@ class Outcome:
     """``reason``: why a hook asks or denies; ``told``: what else the hooks say to the agent.
 
     ``confirmed``: the person has said yes; ``result``: what the tool gave; ``payload``: what the first hook got.
-    ``shown``: what the hooks show to the person.
+    ``shown``: what the hooks show to the person. ``permitted``: a hook has spared the permission question.
     """
 
     decision: Decision = Decision.ALLOW
@@ -30,6 +30,7 @@ class Outcome:
     result: Any = None
     payload: dict[str, Any] = field(default_factory=dict, repr=False)
     shown: str = field(default="", compare=False)
+    permitted: bool = False
 
     def __bool__(self) -> bool:
         raise TypeError("say which part of the outcome is meant, such as `ok` or `refusal`")
@@ -66,7 +67,8 @@ class Outcome:
         """With the answer of another hook. The first objection counts."""
         first = later if self.decision is Decision.ALLOW else self
         told, shown = _lines(self.told, later.told), _lines(self.shown, later.shown)
-        return replace(self, decision=first.decision, reason=first.reason, told=told, shown=shown)
+        permitted = self.permitted or later.permitted
+        return replace(self, decision=first.decision, reason=first.reason, told=told, shown=shown, permitted=permitted)
 
 
 def _lines(*texts: str) -> str:

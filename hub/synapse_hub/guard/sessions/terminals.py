@@ -8,6 +8,13 @@ from synapse_hub.guard.dialects.agent_event import Dialect
 _SERVING = frozenset({"serve", "web", "acp", "app-server", "mcp-server", "--acp", "--server", "--headless"})
 
 
+def serves_chat(pid: int, dialect: Dialect) -> bool:
+    """Does the agent's process show a chat, or run the hooks for one in a terminal or an editor?"""
+    if pid and dialect.chat_server and dialect.chat_server in processes.command_line(pid):
+        return True
+    return shows_chat(pid, dialect)
+
+
 def shows_chat(pid: int, dialect: Dialect) -> bool:
     """Does the agent's process show its own screen in a terminal?"""
     if not pid or not processes.has_terminal(pid):

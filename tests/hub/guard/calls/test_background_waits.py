@@ -83,7 +83,7 @@ def test_undo_takes_an_edit_that_joins_an_undone_turn_and_no_older_one(box, repo
     wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
     box.done("synapse-git", "undo")
     box.done("synapse-git", "release", agent="ana")
-    wait.output()
+    assert "Unless the user has undone" in wait.output()
     waiter.write(FILE, "woken = True\n")
     waiter.event("Stop")
 
@@ -116,6 +116,43 @@ def test_a_release_without_a_commit_ends_the_wait_too(agents):
 
     assert "finish your task" in wait.output()
     waiter.edit(FILE, "a = 1", "a = 2")
+
+
+@pytest.mark.parametrize("option", ["", "--shared"])
+def test_a_wait_ends_with_its_holders_session_and_says_how_to_release(agents, option):
+    holder, waiter = agents
+    holder.run(f"synapse-git claim src -t basket {option}")
+    wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
+
+    holder.exit()
+
+    waiter.run(re.search(r"has ended.*(synapse-git release .*)", wait.output())[1])
+    waiter.write(FILE)
+
+
+def test_a_cleared_holder_counts_as_idle(box, agents):
+    holder, waiter = agents
+    holder.run("synapse-git claim src -t basket")
+    Wait(waiter, waiter.write(FILE, check=False).refusal)
+
+    holder.end_session(reason="clear")
+    holder.start_session("cleared", source="clear")
+
+    assert f"waits for {FILE}, but {holder.name} is idle" in box.done("synapse-git", "status")
+
+
+def test_the_second_waiter_of_a_cycle_is_told_to_release(agents):
+    first, second = agents
+    first.run("synapse-git claim notes.txt -t notes")
+    second.run("synapse-git claim src -t basket")
+    wait = Wait(first, first.write(FILE, check=False).refusal)
+    command = re.search(r"synapse-git claim .*", second.write("notes.txt", check=False).refusal)[0]
+
+    said = second.run(command, check=False).result.text
+
+    assert "WAIT_CYCLE" in said and "Commit your work and release" in said and "retry" not in said
+    second.run("synapse-git release basket")
+    assert "exit 0" in wait.output()
 
 
 def test_a_wait_that_times_out_or_is_interrupted_reserves_nothing(box, agents):
@@ -190,6 +227,6 @@ def test_a_commit_waits_for_a_colleagues_claim(box, tmp_path):
         owner.done("synapse-git", "claim", "src", agent="ana")
         wait = Wait(waiter, waiter.run("git commit -qam mine", check=False).result.err)
         owner.done("synapse-git", "release", agent="ana")
-        assert "exit 0" in wait.output()
+        assert re.search(r"first run git fetch.*\nexit 0", wait.output())
         waiter.run("git commit -qam mine")
         owner.done("synapse-git", "claim", "src", "--wait", "30", agent="ana")

@@ -1,0 +1,32 @@
+"""Check a command against the user's Codex rules. Codex applies them only after our hook, which runs waits itself."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from synapse_git.base import files, hub_process, trusted_programs
+
+HOME_VARIABLE = "CODEX_HOME"
+_TIMEOUT_S = 3.0
+_MAX_RULES_BYTES = 1 << 22
+
+
+def restrict(words: Sequence[str], root: str, env: Mapping[str, str]) -> bool:
+    """Does a rule forbid this command in the checkout at ``root``, or ask about it? True if that cannot be told."""
+    home = env.get(HOME_VARIABLE) or f"{hub_process.home(env)}/.codex"
+    try:
+        options = []
+        for folder in ("/etc/codex", home, f"{root}/.codex"):
+            for path in Path(folder).glob("rules/*.rules"):
+                if words[0].encode() in files.read(str(path.resolve()), _MAX_RULES_BYTES):
+                    options.append(f"--rules={path}")
+        if not options:
+            return False
+        line = [trusted_programs.find("codex", env), "execpolicy", "check", *options, "--", *words]
+        printed = subprocess.check_output(line, env=env, cwd="/", stdin=subprocess.DEVNULL, timeout=_TIMEOUT_S)
+        return json.loads(printed).get("decision") not in (None, "allow")
+    except (OSError, ValueError, subprocess.SubprocessError):
+        return True
