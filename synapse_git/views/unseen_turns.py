@@ -31,7 +31,7 @@ class UnseenTurn(NamedTuple):
     """A finished turn that awaits the person's review.
 
     ``key``: for `marks`. ``at``: when it ended, in Unix seconds. ``root``: the checkout of its last change.
-    ``has_failed``: an error has cut it short.
+    ``has_failed``: an error has cut it short. ``was_interrupted``: the agent was stopped, closed or killed in it.
     """
 
     turn: Turn
@@ -41,6 +41,7 @@ class UnseenTurn(NamedTuple):
     root: str
     paths: frozenset[str]
     has_failed: bool
+    was_interrupted: bool
 
 
 def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branches | None = None) -> list[UnseenTurn]:
@@ -96,7 +97,16 @@ class _Repository:
         if not self._has_uncommitted(end.agent, changes) and not self._has_open_commits(turn, changes[-1], at):
             return None
         paths = frozenset(stored.path for stored in changes)
-        return UnseenTurn(turn, key, at, end.answer, root, paths, has_failed=bool(end.error))
+        return UnseenTurn(
+            turn,
+            key,
+            at,
+            end.answer,
+            root,
+            paths,
+            has_failed=bool(end.error),
+            was_interrupted=end.interrupted or not end.at,
+        )
 
     def _has_uncommitted(self, agent: str, changes: Sequence[Stored]) -> bool:
         for worktree, path in {(stored.worktree, stored.path) for stored in changes}:

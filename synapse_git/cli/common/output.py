@@ -111,9 +111,10 @@ def error(error: SynapseError, *, json: bool) -> None:
     if json:
         structure(error.problem if isinstance(error, Refused) else problem(reason, str(error)))
     elif isinstance(error, Refused):
-        from synapse_git.agents import ended_holders  # commands start sooner without it
+        from synapse_git.agents import agent_names, ended_holders  # commands start sooner without it
 
-        message("\n".join([*texts.refusal(error.problem), *ended_holders.advice(os.environ, error.problem)]))
+        ended = ended_holders.advice(os.environ, error.problem, for_agent=agent_names.within_agent(os.environ))
+        message("\n".join([*texts.refusal(error.problem), *ended]))
     else:
         message(f"synapse-git: {texts.with_code(str(error), error.reason)}")
 

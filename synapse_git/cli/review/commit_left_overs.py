@@ -16,6 +16,7 @@ from synapse_git.changes.work.checkout_work import Work, by, is_called, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_claims import claims_here
+from synapse_git.cli.common.own_writer import take_handed
 from synapse_git.cli.review.commit_call import CommitCall
 from synapse_git.client.claiming import paths_of
 
@@ -38,6 +39,7 @@ def adopt_needed(context: Context, work: Work, request: commit_plan.Request) -> 
 def mention(context: Context, work: Work, pathspecs: Sequence[str], call: CommitCall) -> None:
     """Name the left-over files that stay uncommitted. Raises: CheckoutError."""
     work = Work(work.store, work.worktree, work.tree)
+    take_handed(context, work, [work_access.acting_agent(context)])
     earlier = _earlier_sessions(context, work)
     if earlier:
         with suppress(CheckoutError):  # a commit that was made must not look like a failure

@@ -15,6 +15,7 @@ from synapse_git.cli.common import output, pager, turn_access, turn_names, work_
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.own_writer import take_handed
 
 _SHOWN_TIES = 3
 
@@ -82,6 +83,7 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     typed = CommandLine(["diff", *writers], paths, context.directory_option)
     work = work_access.where_lines_are(context, work, writers, typed)
     pathspecs = work_access.pathspecs(context, work, paths)
+    take_handed(context, work, writers or [work_access.acting_agent(context)])
     files = everybodys = work.files(pathspecs)
     if writer:
         files = [file for file in files if any(map(by(writer), file.owners))]

@@ -25,6 +25,7 @@ class TurnEnd(msgspec.Struct, frozen=True):
     """``at``: in Unix seconds, 0 until the turn has ended. ``session``, ``root``: as in `turns.Turn`.
 
     ``answer``: the start of the agent's last message; '' if unknown or turned off. ``error``: what cut the turn short.
+    ``interrupted``: the agent was stopped or closed before it had answered.
     """
 
     format: int
@@ -35,6 +36,7 @@ class TurnEnd(msgspec.Struct, frozen=True):
     at: float = 0.0
     answer: str = ""
     error: str = ""
+    interrupted: bool = False
 
 
 _TURN_END = msgspec.msgpack.Decoder(TurnEnd)
@@ -61,7 +63,9 @@ def answer(store: Store, agent: str, session: str, root: bytes | None = None) ->
             store.put_fact(_KIND, _key(earlier), None)
 
 
-def finish(store: Store, agent: str, at: float, *, answer: str = "", error: str = "") -> None:
+def finish(
+    store: Store, agent: str, at: float, *, answer: str = "", error: str = "", interrupted: bool = False
+) -> None:
     """The agent has stopped. That ends its last turn, and any other into which the person typed a further prompt."""
     with store.transaction():
         if not (known := _of(store, agent)):
@@ -70,7 +74,7 @@ def finish(store: Store, agent: str, at: float, *, answer: str = "", error: str 
         for end in earlier:
             if not end.at and end.session == last.session:
                 _put(store, replace(end, at=at))
-        _put(store, replace(last, at=at, answer=answer, error=error))
+        _put(store, replace(last, at=at, answer=answer, error=error, interrupted=interrupted))
 
 
 def resume(store: Store, agent: str) -> None:

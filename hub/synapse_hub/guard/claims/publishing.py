@@ -36,7 +36,7 @@ class Publisher:
         checkouts: Checkouts,
         reports: LossReports,
         lines: LineClaims,
-        on_changes: Callable[[Checkout, Recorder, Sequence[Change]], None],
+        on_changes: Callable[[Checkout, Sequence[Change]], None],
     ) -> None:
         self._lines = lines
         self._on_changes = on_changes
@@ -73,7 +73,7 @@ class Publisher:
                 trespasses = (change for change in edits if not self._is_allowed(here, one.recorder, change))
                 seen = [self._seen(here, change) for change in trespasses]
                 self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
-            self._on_changes(here, one.recorder, changes)
+            self._on_changes(here, changes)
         return True
 
     def _seen(self, here: Checkout, change: Change) -> Seen:
@@ -90,6 +90,8 @@ class Publisher:
         agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
         if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
             return False
+        if any(self._lines.held_by_starters(agent, here, [here.spell(change.path)]) for agent in agents):
+            return True
         if all(self._lines.giving_way(agent, here, recorder, [change.path]) for agent in agents):
             return True
         return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _is_layout(recorder, change)

@@ -79,7 +79,7 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
         lines.append(_without_them(held, problem, change))
     if others:
         lines += _way_on(others, held, change)
-    lines += _about_holders(problem, change.objection if others else "")
+    lines += _about_holders(problem, change.objection if others else "", for_agent=change.by_agent)
     if not change.by_agent:
         lines += [texts.takeover(item) for item in conflicts if item.get("quiet_s")]
     if problem and change.by_agent:
@@ -89,9 +89,9 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     return "\n".join(lines)
 
 
-def _about_holders(problem: Mapping[str, Any], said: str) -> list[str]:
+def _about_holders(problem: Mapping[str, Any], said: str, *, for_agent: bool) -> list[str]:
     """How to reach the holder, unless ``said`` has that already, or how to release the claim of an ended one."""
-    if ended := ended_holders.advice(os.environ, problem):
+    if ended := ended_holders.advice(os.environ, problem, for_agent=for_agent):
         return ended
     asks = [message(str(conflict["owner"])) for conflict in (problem.get("conflicts") or [])[:1]]
     return [ask for ask in asks if ask not in said]

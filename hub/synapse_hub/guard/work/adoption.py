@@ -51,6 +51,8 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
     """
     if not request.actor:
         return PERSON if request.receiver == YOU else Writer((request.receiver,))
+    if sessions.handed(request.actor).successor(owner) not in ("", request.actor):
+        return None
     if owner.how == "git" or not owner.agents:
         return None
     if owner.is_doubtful:  # only the person can tell that it is not theirs

@@ -106,6 +106,8 @@ class Succession:
         history = self._histories.of(home)
 
         def back(owner: Writer) -> Writer:
+            if owner.passed_to == agent:  # passed before it began: a later session with its name must not get them
+                owner = replace(owner, passed_to=self._sessions.id_of(agent) or agent)
             is_own = bool(owner.inherited) and owner.inherited == event.session
             return replace(owner, agents=(agent,), inherited="") if is_own else owner
 

@@ -69,7 +69,9 @@ class TurnRecords:
                     if not task.working:
                         turn_ends.finish(history.store, agent, task.since)
 
-    def finish(self, agent: str, at: float, home: Checkout | None, *, answer: str, error: str) -> None:
+    def finish(
+        self, agent: str, at: float, home: Checkout | None, *, answer: str, error: str, interrupted: bool
+    ) -> None:
         """End the turn wherever it is recorded. Outside of ``home``, the answer goes where the prompt went."""
         self.follow_writes(agent, with_commits=True)
         task = self._task(agent)
@@ -80,12 +82,14 @@ class TurnRecords:
                 last = turns.newest(store, agent)
                 if last and last.start >= task.turn_start:  # else it has only gone there with `cd`
                     home_name = os.path.basename(store.folder)
-                    turn_ends.finish(store, agent, at, answer=answer, error=error)
+                    turn_ends.finish(store, agent, at, answer=answer, error=error, interrupted=interrupted)
 
         def finish_elsewhere(store: Store) -> None:
             turn = turns.newest(store, agent)
             if turn and turn.start == task.turn_start:
-                turn_ends.finish(store, agent, at, answer=answer if turn.prompt else "", error=error)
+                turn_ends.finish(
+                    store, agent, at, answer=answer if turn.prompt else "", error=error, interrupted=interrupted
+                )
             else:  # it has only the turn into which the person typed the last prompt
                 turn_ends.finish(store, agent, at)
 

@@ -62,7 +62,7 @@ def test_the_recipient_rewrites_and_commits_the_givers_lines(box, handed, comman
 def test_the_recipient_tests_and_removes_handed_work_without_an_alarm(box, handed):
     giver, taker = handed
     taker.run("synapse-git alone -- sh -c 'test -e src/new.txt && ! test -e outside.txt'")
-    assert taker.dry_run("git checkout -- src").refusal
+    assert taker.dry_run("git checkout -- src").question
     taker.edit("src/long.txt", "begun by the giver\n", "")
     taker.run("rm src/new.txt")
     assert "recover" not in giver.heard_by_next_call() + taker.heard() + box.done("synapse-git", "status")
@@ -70,14 +70,14 @@ def test_the_recipient_tests_and_removes_handed_work_without_an_alarm(box, hande
     assert (box.cwd / "src/new.txt").read_text() == "a new file\n"
 
 
-def test_the_right_covers_only_the_handed_paths_and_ends_with_the_task(box, handed):
+def test_the_right_covers_only_the_handed_paths_and_outlasts_the_task(box, handed):
     giver, taker = handed
     giver.run("synapse-git release --all")
     taker.run("synapse-git claim --add -t basket outside.txt")
     assert not taker.run("synapse-git commit -m all --of claude-1", check=False).ok
     assert "SCOPE_CONFLICT" in taker.run("git add outside.txt && git commit -qm x", check=False).text
-    taker.run("synapse-git release basket && synapse-git claim src -t basket")
-    assert "SCOPE_CONFLICT" in taker.run("git commit -qm x src/long.txt", check=False).text
+    taker.run("synapse-git release basket")
+    taker.run("git commit -qm x src/long.txt")
 
 
 def test_the_work_follows_a_second_handoff_and_a_restart(box, handed, claude):

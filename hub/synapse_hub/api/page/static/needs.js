@@ -7,7 +7,7 @@ import { keyOf, option, rowsOf } from "./selection.js";
 import { ago } from "./times.js";
 import { visible } from "./words.js";
 
-const KINDS = { question: "asks you", error: "failed", waiting: "blocked", loss: "lost work", stashed: "in the stash", stalled_landing: "stalled", failed_landing: "not landed", conflict: "conflict", finished: "finished", message: "message" };
+const KINDS = { question: "asks you", error: "failed", waiting: "blocked", loss: "lost work", stashed: "in the stash", stalled_landing: "stalled", failed_landing: "not landed", conflict: "conflict", finished: "to review", message: "message" };
 
 const hasMarks = (item) => Object.keys(item.marks).length > 0;
 const canDismiss = (item) => hasMarks(item) && canAct(item.repository);

@@ -1,0 +1,103 @@
+"""`adopt NAME --take-over`: an agent gets the lines, the claims and the requests of a session that has stopped."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from synapse_git.agents import agent_tasks, pending_calls
+from synapse_git.base import texts
+from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
+from synapse_git.changes.work.adoption import TakenOver
+from synapse_git.changes.work.checkout_work import is_called
+from synapse_git.history.storage import activity
+from synapse_git.repo import guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.core.claim import Claim
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.guard.claims.handoffs import Handoffs
+from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.takeover_consent import TakeoverConsent
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.service.services import Services
+from synapse_hub.watch.histories import Histories
+
+
+class Takeovers:
+    """Carries out takeovers. Not for the event loop."""
+
+    def __init__(
+        self,
+        services: Services,
+        loop: EventLoop,
+        sessions: Sessions,
+        histories: Histories,
+        handoffs: Handoffs,
+        consent: TakeoverConsent,
+    ) -> None:
+        self._services = services
+        self._claims = services.claims
+        self._loop = loop
+        self._sessions = sessions
+        self._histories = histories
+        self._handoffs = handoffs
+        self._consent = consent
+
+    def take_over(self, here: Checkout, actor: str, name: str) -> TakenOver:
+        """Give the session of ``actor`` the task of the session ``name``. Raises: Rejected, SynapseError."""
+        self._consent.check_takeover(actor, name)
+        successor, env = top(actor), self._sessions.env
+        task = agent_tasks.of(env, name)  # once its claims are gone, an ended session may be forgotten
+        held = self._held(here, name)
+        moved, freed = self._move_claims(here, name, successor)
+        files = self._handoffs.pass_lines(here, name, successor)
+        session = self._sessions.get(name)
+        if not (held or files or (session and here.root in (*session.places, *session.made))):
+            fix = "Take over in its own checkout. To see where that is: synapse-git status --all"
+            raise Rejected("NOT_OWNER", f"{texts.said(name)} has no task in this checkout", fix)
+        if files:
+            store = self._histories.of(here).store
+            activity.record(store, activity.Action.ADOPTION, actor, files, writer=name, to=successor)
+        self._stop(name, successor)
+        shows_requests = guard_settings.read(here).policy.show_task
+        return TakenOver(files, task.requests if task and shows_requests else (), moved, freed)
+
+    def _held(self, here: Checkout, name: str) -> list[Claim]:
+        """The claims of a session and its subagents here. Those of a running command stay with that command."""
+        names = [claim for claim in self._claims.names() if claim.namespace == here.namespace()]
+        held = []
+        for claim in (*self._claims.around(here.namespace(), here.tree()), *names):
+            if is_called(claim.owner, name) and not claim.task_id.startswith((COMMAND, LANDING)):
+                held.append(claim)
+        return held
+
+    def _move_claims(
+        self, here: Checkout, name: str, successor: str
+    ) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
+        """Hand the typed claims over, and end the others. Returns the typed ones that moved, and those that ended.
+
+        A handoff is refused while its giver keeps an overlapping claim. Such a task ends, and keeps its checkpoint.
+        """
+        typed = {}
+        for claim in self._held(here, name):
+            if claim.task_id.startswith(AUTOMATIC):
+                self._loop.wait(self._claims.end_all([claim]))
+            else:
+                typed[claim.key] = self._claims.state().claims.get(claim.key, claim)
+        moved, freed = [], []
+        for claim in typed.values():
+            self._loop.wait(self._claims.hand_over(claim, successor))
+            now_held = {held.key: held for held in self._claims.owned(successor)}
+            if claim.key in now_held:
+                moved.append(now_held[claim.key].document())
+            else:
+                self._loop.wait(self._claims.end_all([claim]))
+                freed.append(claim.document())
+        return moved, freed
+
+    def _stop(self, name: str, successor: str) -> None:
+        """Keep the predecessor from going on, as when its usage limit is reset."""
+        env = self._sessions.env
+        if task := agent_tasks.of(env, name):
+            agent_tasks.put(env, name, task._replace(taken_by=successor))
+        pending_calls.end_session(env, name)
+        self._sessions.notices.add(name, f"synapse-git: {agent_tasks.taken_over(successor)}")

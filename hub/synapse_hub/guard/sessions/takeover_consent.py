@@ -1,0 +1,85 @@
+"""When an agent may take over another session's task or force its claim, and when that needs the person's yes."""
+
+from __future__ import annotations
+
+import time
+
+from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.agents.programs import program_of
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import texts
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import ALLOW_SECONDS
+from synapse_hub.core.claim import Claim
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.guard.sessions.approvals import TAKING_YES
+from synapse_hub.guard.sessions.registry import Sessions, top
+
+_MAX_APPROVALS = 100
+
+
+class TakeoverConsent:
+    """Words the questions, and checks that the person has said yes to exactly those."""
+
+    def __init__(self, sessions: Sessions) -> None:
+        self._sessions = sessions
+        # By session id and question: the Unix time of the yes.
+        self._approved: dict[tuple[str, str], float] = {}
+
+    def note_approval(self, call: RunningCall) -> None:
+        """Keep a yes for a retry. In a sandbox the first attempt fails, and the person should not be asked again."""
+        for line in "\n".join(call.reasons).splitlines():
+            if line.endswith(TAKING_YES):
+                self._approved[self._sessions.id_of(call.agent), line] = call.began
+                trim(self._approved, _MAX_APPROVALS)
+
+    def question(self, actor: str, name: str) -> str:
+        """What to ask before ``actor`` takes over from the session ``name``; '' if nobody need be asked.
+
+        Raises:
+            Rejected: the takeover is not possible, also with a yes.
+        """
+        sessions, shown = self._sessions, texts.said(name)
+        task = agent_tasks.of(sessions.env, name)
+        if name != top(name) or name == top(actor) or not (task or sessions.get(name)):
+            detail = f"{shown} is not another agent's session on this machine"
+            raise Rejected("NOT_OWNER", detail, "To see the sessions: synapse-git status")
+        if self._is_open(name) and (task is None or task.working):
+            fix = "Leave its task to it. If it is stuck, ask the user to interrupt or close it, and then try again"
+            raise Rejected("NOT_OWNER", f"{shown} is still working", fix)
+        # A failed turn is not enough: a passing server error looks like a usage limit.
+        if sessions.is_left_over([name], actor) and program_of(name) == program_of(actor):
+            return ""
+        question = (
+            f"{texts.said(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
+            f"and reads the user's prompts to {shown}. {TAKING_YES}"
+        )
+        valid_since = max(time.time() - ALLOW_SECONDS, task.since if task else 0.0)
+        if self._approved.get((sessions.id_of(actor), question), 0.0) > valid_since:
+            return ""
+        return question
+
+    def check_takeover(self, actor: str, name: str) -> None:
+        """Refuse a takeover that is not possible, or that lacks its yes. Raises: Rejected."""
+        if question := self.question(actor, name):
+            self._require_yes(actor, question)
+
+    def check_forced_release(self, actor: str, claim: Claim) -> None:
+        """An agent with hooks needs a yes to force the claim of another open session with hooks. Raises: Rejected."""
+        holder, sessions = claim.owner, self._sessions
+        if top(holder) == top(actor) or not sessions.has_hooks(actor):
+            return
+        if sessions.has_hooks(holder) and self._is_open(top(holder)):
+            taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
+            self._require_yes(actor, f"{texts.said(actor)} would take {taken}, which is still open. {TAKING_YES}")
+
+    def _is_open(self, name: str) -> bool:
+        session = self._sessions.get(name)
+        if session and session.pid:
+            return not agent_names.is_over(session)
+        return self._sessions.is_live(name)
+
+    def _require_yes(self, actor: str, question: str) -> None:
+        env = self._sessions.env
+        if question not in "\n".join(pending_calls.yes_reasons(env, actor)).splitlines():
+            raise Rejected("NOT_OWNER", question, pending_calls.refuse_running(env, actor, question))

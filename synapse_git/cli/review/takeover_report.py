@@ -1,0 +1,48 @@
+"""What an agent reads after `adopt NAME --take-over`: all that it needs to finish the task."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.output import Claim
+
+_MAX_FILES = 50
+
+
+def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
+    """Print the hub's ``answer`` to the takeover from the session ``name``."""
+    name, files = texts.said(name), [repo_paths.from_wire(path) for path in answer["adopted"]]
+    output.result(f"You have taken over the task of {name}.")
+    if answer["requests"]:
+        output.result(f"The user's requests to {name}, oldest first. Check which parts are done, and do the rest:")
+        for request in answer["requests"]:
+            output.result(f"  {_quoted(request)}")
+    else:
+        output.result("Its requests were not kept. If the task is not clear, ask the user.")
+    if files:
+        output.result(f"Its uncommitted changes are yours to edit and commit: {output.listed(files, most=_MAX_FILES)}")
+        output.result(f"  To see them: {context.typed('diff ' + texts.shell_operand(answer['to']))}")
+    else:
+        output.result("It has no uncommitted changes left here.")
+    for task in answer["tasks"]:
+        output.result(f"You hold task {texts.said(task['task_id'])} ({output.paths(task)}). Release it at the end.")
+        _show_checkpoint(task)
+    for task in answer["freed"]:
+        output.result(f"Its task {texts.said(task['task_id'])} ({output.paths(task)}) is free for you to claim.")
+        _show_checkpoint(task)
+
+
+def _show_checkpoint(task: Claim) -> None:
+    if task["checkpoint"] is not None:
+        output.result(f"  Its checkpoint: {_quoted(task['checkpoint'])}")
+
+
+def _quoted(value: object) -> str:
+    """Format somebody else's words as one line of JSON, so that they cannot pass for ours."""
+    line = json.dumps(value, ensure_ascii=False)
+    return line if line.isprintable() else json.dumps(value)
