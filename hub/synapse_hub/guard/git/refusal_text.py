@@ -35,6 +35,7 @@ class Refused(NamedTuple):
     ``giving_way``: those of ``spelled`` on which no claim counts, since the agent has lines in them too.
     ``mixed``: those of ``others`` that agents have staged, with lines of the author and of another agent.
     ``options``: those of the refused commit. ``own_lines``: the `synapse-git commit` that ``objection`` advises, or ''.
+    ``by_hook``: those of ``listed`` that the project's pre-commit hook is known to have staged.
     """
 
     operation: Operation
@@ -56,6 +57,7 @@ class Refused(NamedTuple):
     mixed: Sequence[str] = ()
     options: CommitOptions = CommitOptions()
     own_lines: str = ""
+    by_hook: Collection[str] = ()
 
 
 def text(problem: Mapping[str, Any], change: Refused) -> str:
@@ -71,12 +73,18 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     if swept and not change.operation.way_out:
         unstage = f"{_git(change, swept)} reset --quiet -- {typed(swept, _MOST_FOR_AGENTS)}"
         lines.append(f"Their lines are staged too, and would stop later commits. Unstage them:  {unstage}")
+    if restaged := [repo_paths.show(path) for path in (*held, *others) if path in change.by_hook]:
+        lines.append(
+            f"The project's pre-commit hook has staged {texts.few(restaged)}, and would do so again. "
+            "Run the hook's checks yourself, and add --no-verify."
+        )
+    retry = _retry_without([*held, *others], change)
     if change.operation.way_out and not others:
         lines.append(f"Abort the {change.operation.name}:  {change.operation.way_out}")
     elif others and not change.operation.way_out:
-        lines += _only_own([*held, *others], change)
+        lines += _only_own([*held, *others], retry)
     elif conflicts and change.index_file:
-        lines.append(_without_them(held, problem, change))
+        lines.append(_without_them(held, problem, retry))
     if others:
         lines += _way_on(others, held, change)
     lines += _about_holders(problem, change.objection if others else "", for_agent=change.by_agent)
@@ -87,6 +95,13 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     elif problem:
         lines.append(f'To override (this is logged):  {OVERRIDE}="why" {change.operation.again}')
     return "\n".join(lines)
+
+
+def _retry_without(left_out: Collection[str], change: Refused) -> Refused:
+    """The commit to advise. It skips a hook that would stage one of ``left_out`` again."""
+    if set(change.by_hook).isdisjoint(left_out):
+        return change
+    return change._replace(options=change.options._replace(flags=(*change.options.flags, "--no-verify")))
 
 
 def _about_holders(problem: Mapping[str, Any], said: str, *, for_agent: bool) -> list[str]:
@@ -146,7 +161,7 @@ def question(at_stake: str, change: Refused) -> str:
     if change.own_lines and (lacking := ", ".join(git_only_options(change.options))):
         way_out = f"If you decline, the agent can commit its part as a new commit, without {lacking}"
         return f"{at_stake}\n{way_out}:  {change.own_lines}"
-    way = change.own_lines or _commit_without(change.others, change)
+    way = change.own_lines or _commit_without(change.others, _retry_without(change.others, change))
     return f"{at_stake}\nIf you decline, the agent can still commit its part:  {way}" if way else at_stake
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Collection
 
-from synapse_git.base import processes
+from synapse_git.base import processes, repo_paths
 from synapse_git.base.constants import PRIVATE_INDEX
+from synapse_git.repo import git
 from synapse_hub.guard.shell.git import commit_options
 from synapse_hub.guard.shell.git.git_words import GitWords, Invocation
 from synapse_hub.guard.shell.model.effects import CommitOptions
@@ -19,21 +21,43 @@ _INTERNAL_FLAGS = ("--edit", "--no-status", "--no-verbose", "--cleanup=")
 
 def options(hook: HookCall) -> CommitOptions:
     """Empty for any other command than ``git commit``."""
+    words = _commit_words(hook)
+    if words is None:
+        return CommitOptions()
+    found = commit_options.read(words)
+    if not _is_by_writer(hook):
+        return found
+    flags = tuple(flag for flag in found.flags if not flag.startswith(_INTERNAL_FLAGS))
+    return found._replace(flags=flags, selection=_selection(hook.pid))
+
+
+def staged_by_hook(hook: HookCall, staged: Collection[str]) -> set[str]:
+    """Those of ``staged`` that a ``git commit PATH…`` has not named, so that a pre-commit hook must have added them.
+
+    Empty for any other commit, where that cannot be told.
+    """
+    env, words = hook.git_env(), _commit_words(hook)
+    if not words or not any(words.operands) or "/next-index-" not in env.get("GIT_INDEX_FILE", ""):
+        return set()
+    named = filter(None, words.pathspecs())  # the kernel's command line ends with an empty word
+    diff = ["diff", "--cached", "--name-only", "--no-renames", "--no-relative", "-z", "--", *named]
+    status, listed, _ = git.ask(["-C", words.directory, *diff], {**env, "GIT_WORK_TREE": hook.directory})
+    if status:
+        return set()
+    return set(staged).difference(map(repo_paths.from_bytes, listed.split(b"\0")))
+
+
+def _commit_words(hook: HookCall) -> GitWords | None:
     leading, command = _split(hook.pid)
     if command[:1] != ["commit"]:
-        return CommitOptions()
+        return None
     settings: dict[str, str | None] = {}
     for word in leading:
         key, equals, value = word.partition("=")
         if equals:
             settings[key.lower()] = value
     directory = os.path.join(hook.directory, hook.env.get("GIT_PREFIX", ""))
-    called = Invocation(directory, [], "commit", [*command[1:]], settings, elsewhere=False)
-    found = commit_options.read(GitWords(called, ()))
-    if not _is_by_writer(hook):
-        return found
-    flags = tuple(flag for flag in found.flags if not flag.startswith(_INTERNAL_FLAGS))
-    return found._replace(flags=flags, selection=_selection(hook.pid))
+    return GitWords(Invocation(directory, [*leading], "commit", [*command[1:]], settings, elsewhere=False), ())
 
 
 def may_be_typed_elsewhere(hook: HookCall) -> bool:

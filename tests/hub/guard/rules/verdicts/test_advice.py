@@ -45,6 +45,20 @@ def test_gits_hook_repeats_the_options_and_the_directory(box, repo):
     assert status(box) == [" M src/b.py", "?? src/message"]
 
 
+@pytest.mark.parametrize("is_claimed", [False, True])
+def test_the_advice_skips_a_hook_that_stages_anothers_file(box, repo, agent, is_claimed):
+    box.write(".git/hooks/pre-commit", "#!/bin/sh\ngit add docs/guide.md\n")
+    (repo / ".git/hooks/pre-commit").chmod(0o755)
+    agent.run("echo one >>src/a.py")
+    if is_claimed:
+        box.done("synapse-git", "claim", "docs", "--agent", "bob")
+    assert "--no-verify" not in agent.run_script("git commit -m one . || true").text
+    refusal = agent.run("cd src && git commit -m one .", check=False).text
+    assert "pre-commit hook has staged docs/guide.md" in refusal
+    agent.run(advice(refusal, "Commit "))
+    assert status(box) == [" M docs/guide.md"]
+
+
 def test_the_advice_for_one_shared_file_commits_only_that_file(box, agent):
     agent.edit("docs/guide.md", "line 2\n", "two\n")
     agent.run("echo later >>src/a.py")
