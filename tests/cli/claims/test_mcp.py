@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import json
+import subprocess
 import sys
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 
 import pytest
 
+from synapse_git.cli.claims.mcp_advice import reword
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import InstalledHooks, OwnProcess
 from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import until
 
 
 def test_an_agent_without_hooks_claims_asks_and_talks_by_tools(box: Box, repo: Path) -> None:
@@ -70,6 +76,9 @@ async def tools(box, *options):
 def test_an_agent_waits_saves_a_checkpoint_and_hands_over(box, repo):
     box.done("synapse-git", "claim", "src", "-t", "first", agent="ana")
     mistakes = [
+        ("claim", {"paths": []}, "`paths`"),
+        ("claim", {"paths": ["src/*.py"]}, "List the files in `paths`"),
+        ("claim", {"paths": [str(repo.parent)]}, "the argument `checkout`"),
         ("claim", {"paths": ["docs"], "wait": -1}, "number of seconds"),
         ("claim", {"paths": ["docs"], "task": "a\0b"}, "cannot be used"),
         ("checkpoint", {"task": "--all", "data": 1}, "nobody holds task --all"),
@@ -121,3 +130,96 @@ def test_a_commit_passes_only_the_claims_of_its_own_programs_server(box, repo, o
     assert "SCOPE_CONFLICT" in asyncio.run(work()).text
     assert box.done("git", "show", "--format=%s", "--name-only").split() == ["own", "src/b.py"]
     assert "half done" in box.done("synapse-git", "diff", "you")
+
+
+class RawClient:
+    """Speaks the protocol itself, so that a test can end the server in any way."""
+
+    def __init__(self, process):
+        self.process = process
+
+    def send(self, method, **frame):
+        print(json.dumps({"jsonrpc": "2.0", "method": method, **frame}), file=self.process.stdin, flush=True)
+
+    def ask(self, method, **params):
+        self.send(method, id=1, params=params)
+        return json.loads(self.process.stdout.readline())["result"]
+
+    def call(self, tool, **arguments):
+        return self.ask("tools/call", name=tool, arguments=arguments)["content"][0]["text"]
+
+
+@contextmanager
+def connected(box):
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen([PROGRAMS / "synapse-git", "mcp"], env=box.env, cwd=box.cwd, **pipes) as process:
+        client, about = RawClient(process), {"name": "editor", "version": "1"}
+        client.ask("initialize", protocolVersion="2025-06-18", capabilities={}, clientInfo=about)
+        client.send("notifications/initialized")
+        yield client
+
+
+def is_free(box, path):
+    return box.synapse("check", path, agent="carl").code == 0
+
+
+def test_a_restarted_server_keeps_its_tasks_and_not_its_wait(box, repo):
+    box.done("synapse-git", "claim", "other", agent="ana")
+    with connected(box) as first:
+        first.call("claim", paths=["docs"], task="typo")
+        first.call("claim", paths=["src"], task="basket", added_by_the_client=True)
+        first.call("checkpoint", task="basket", data="run synapse-git status")
+        refusal = first.call("claim", paths=["other"])
+        assert "wait" in refusal and "--" not in refusal
+        first.send("tools/call", id=2, params={"name": "claim", "arguments": {"paths": ["other"], "wait": 50}})
+        until(lambda: "waits for" in box.done("synapse-git", "status"))
+        first.process.kill()
+    with connected(box) as second:
+        box.done("synapse-git", "release", agent="ana")
+        assert "released docs" in second.call("release", task="typo")
+        assert second.call("checkpoint", task="basket") == '"run synapse-git status"'
+        assert is_free(box, "other")
+        with connected(box) as other_chat:
+            assert "as mcp-2" in other_chat.call("claim", paths=["docs"])
+    with connected(box) as third_chat:
+        assert "has claimed nothing" in third_chat.call("release")
+
+
+def test_a_server_acts_as_the_chat_that_calls_it(box, repo):
+    box.done("synapse-git", "agents", "install", "codex")
+    with connected(box) as client:
+        for tool in client.ask("tools/list")["tools"]:  # Codex asks the user otherwise
+            assert not tool["annotations"]["destructiveHint"] and not tool["annotations"]["openWorldHint"]
+            assert all("type" in argument for argument in tool["inputSchema"]["properties"].values())
+        first, second = (SimulatedAgent.started(box, program="codex", route=InstalledHooks) for _ in range(2))
+        first.event("UserPromptSubmit", prompt="one")
+        second.event("UserPromptSubmit", prompt="two")
+        with first.calling("mcp__synapse_git__claim", paths=["src"]):
+            assert f"as {first.name} " in client.call("claim", paths=["src"])
+        assert first.begin_edit(repo / "src/a.py").ok
+        assert not second.begin_edit(repo / "src/b.py").ok
+        assert f"as {second.name} " in client.call("claim", paths=["docs"])
+
+
+def test_a_commit_keeps_a_named_task_and_spares_a_working_agent(box, repo):
+    box.done("synapse-git", "agents", "install", "claude")
+    neighbour = SimulatedAgent.started(box, route=OwnProcess)
+    neighbour.event("UserPromptSubmit", prompt="write the guide")
+    neighbour.append("docs/guide.md")
+    with connected(box) as client:
+        client.call("claim", paths=["src/a.py"], task="basket")
+        client.call("claim", paths=["src/b.py"])
+        box.done("sh", "-c", "echo step | tee -a src/a.py src/b.py")
+        assert "SCOPE_CONFLICT" in box.git("commit", "-qam", "all").err
+        box.done("git", "commit", "-qm", "own", "src")
+        until(lambda: is_free(box, "src/b.py"))
+        assert not is_free(box, "src/a.py")
+        client.call("release")
+        box.done("git", "commit", "-qam", "by the person, in the editor")
+
+
+def test_advice_names_tools_and_leaves_notes_and_other_commands():
+    advice = """Done: synapse-git release -t 'it'"'"'s. x' --agent ana. Go on"""
+    assert reword(advice) == """Done: call the tool `release` with {"task": "it's. x"}. Go on"""
+    for text in ('  a is held by ana: "synapse-git release -t x"', "synapse-git release -t x --force --reason ended"):
+        assert reword(text) == text
