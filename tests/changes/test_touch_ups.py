@@ -181,6 +181,14 @@ def test_diff_says_that_it_leaves_out_touch_ups(box):
     assert "+x = new()" in anas.out and anas.err == ""
 
 
+def test_a_writer_of_only_semicolons_hears_whose_they_count_as(box):
+    repo = Recorded(box, {"m.js": "one();\n"})
+    repo.write("ana", "m.js", "one();\ntwo()\n")
+    repo.write("ben", "m.js", "one();\ntwo();\n")
+    for command in ("diff ben", "commit -m x --of ben", "alone --of ben -- true"):
+        assert "by ben in m.js count as changes by ana, who added" in box.synapse(*command.split()).err
+
+
 def test_undo_leaves_the_touch_ups_of_a_committed_rename(box):
     repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
     repo.write("ana", "b.py", "top\nx = old()\n")

@@ -8,16 +8,14 @@ from typing import Any
 
 import click
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Counts, FileWork, Work, by, matches, names_of
-from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
+from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access, writer_notes
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import take_handed
-
-_SHOWN_TIES = 3
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -104,8 +102,8 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
         output.message(f"No uncommitted changes{f' by {work_access.called(context, writer)}' if writer else ''}.")
     if writer and any(owner.is_uncertain for file in everybodys for owner in file.owners):
         work_access.mention_uncertain(context, work, [writer], pathspecs)
-    if writer and (shown or sys.stdout.isatty()) and any(file.has_touch_ups_by(by(writer)) for file in everybodys):
-        output.message("Left out: renames and reformatting in lines that others have added. They go with those lines.")
+    if writer and (touch_ups := writer_notes.touch_ups(context, everybodys, writers)):
+        output.message(f"Left out: {touch_ups}.")
     if writer and any(file.others(by(writer)) for file in work.files()):
         _mention_ties(context, work, writer, pathspecs)
     work_access.mention_submodules(work, writers, pathspecs, typed)
@@ -123,13 +121,9 @@ def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence
             f"note: the user has corrected these lines in {output.listed(corrected)}. "
             "This diff lacks the corrections, and `synapse-git commit` includes them"
         )
-    for tie in ties[:_SHOWN_TIES]:
-        whose = work_access.all_called(context, names_of(tie.left_out))
-        output.message(
-            f"note: this diff cannot stand alone. In {tie.place} it builds on changes by {whose}: {tie.detail}"
-        )
-    if len(ties) > _SHOWN_TIES:
-        output.message(f"note: the same applies to {texts.count(len(ties) - _SHOWN_TIES, 'more place')}")
+    for needed in writer_notes.dependencies(ties):
+        whose = work_access.all_called(context, needed.writers)
+        output.message(f"note: this diff cannot stand alone, since it builds on changes by {whose}. {needed.where}")
 
 
 def _is_path(context: Context, work: Work, word: str) -> bool:

@@ -38,7 +38,8 @@ def test_what_others_have_staged_stays_staged_and_theirs(repo):
 
     assert told.splitlines() == [
         "a was partly committed: the changes by you stay uncommitted.",
-        "That version was never tested. To test it:  synapse-git alone --clean -- COMMAND",
+        "That version may be untested. Tests in the checkout also see the uncommitted changes. "
+        "To test it:  synapse-git alone --clean -- COMMAND",
     ]
     assert repo.git("log", "-1", "--format=%B") == "subject\n\n# body\n\n"
     assert repo.git("show", "HEAD:a") == MINE.replace("line 12\n", "")

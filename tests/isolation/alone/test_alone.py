@@ -144,4 +144,13 @@ def test_commit_says_whether_a_command_has_run_on_its_version(project):
     project.alone("true", "--of", "ana")
     assert "the ones that `alone` ran on" in project.synapse("commit", "-m", "one", "--of", "ana")
     project.edit("ana", "long.txt", "line 4\n", "more by ana\n")
-    assert "never tested: edits or commits have changed" in project.synapse("commit", "-m", "two", "--of", "ana")
+    report = project.synapse("commit", "-m", "two", "--of", "ana")
+    assert "may be untested" in report and "`alone` ran" not in report
+
+
+def test_one_missing_function_gives_one_note(project):
+    project.run("ana", "echo 'def price(): pass' >prices.py")
+    project.run("ben", "for n in 1 2 3 4 5; do echo 'from prices import price' >use$n.py; done")
+    (note,) = project.alone("true", "--of", "ben")["notes"]
+    assert "use1.py" in note and "use2.py" in note and "--of ben --of ana" in note
+    assert project.box.synapse("diff", "ben").err.count("note:") == 1

@@ -1,0 +1,54 @@
+"""How a writer's changes relate to those of others, in the words that `diff`, `commit` and `alone` share."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from synapse_git.base import texts
+from synapse_git.changes.work.checkout_work import FileWork, by, names_of
+from synapse_git.cli.common import output, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.history.lines.writers import NOBODY
+
+if TYPE_CHECKING:
+    from synapse_git.changes.dividing.cuts import Tie
+
+
+class Dependency(NamedTuple):
+    """All ties to the changes of ``writers``. ``where``: the first with its reason, and the places of the others."""
+
+    writers: tuple[str, ...]
+    where: str
+
+
+def dependencies(ties: Iterable[Tie]) -> list[Dependency]:
+    """Group ties by whose changes are needed. One new function may cause a tie in every file that calls it."""
+    by_writers: dict[tuple[str, ...], list[Tie]] = defaultdict(list)
+    for tie in ties:
+        by_writers[tuple(names_of(tie.left_out))].append(tie)
+    found = []
+    for writers, (first, *rest) in by_writers.items():
+        where = f"{first.place}: {first.detail}"
+        if places := dict.fromkeys(tie.place for tie in rest if tie.place != first.place):
+            where += f". See also {texts.few([*places])}"
+        found.append(Dependency(writers, where))
+    return found
+
+
+def touch_ups(context: Context, files: Iterable[FileWork], writers: Sequence[str]) -> str:
+    """Say whose changes the touch-ups of ``writers`` in others' lines count as, and why; '' if there are none."""
+    owners, paths = NOBODY, []
+    for file in files:
+        if found := file.writers_touched_up_by(by(*writers)):
+            owners |= found
+            paths.append(file.path)
+    if not paths:
+        return ""
+    editor = work_access.all_called(context, writers)
+    owner = work_access.all_called(context, names_of(owners))
+    return (
+        f"renames and formatting by {editor} in {output.listed(paths)} count as changes by {owner}, who added those "
+        "lines. They cannot be committed without the lines, and go in when those do"
+    )
