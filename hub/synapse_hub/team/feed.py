@@ -1,244 +1,219 @@
-"""What a hub tells the other hubs of its teams, as it happens: one JSON document a line, for as long as they listen.
+"""What a hub tells the other hubs of its teams, as it happens, for as long as they listen.
 
-First everything that is claimed in the namespaces that the two share, then what changes. Each batch ends with how far
-that is. Principals stay here, and of checkpoints and messages a peer gets those of its own agents only.
+First all that a peer lacks in the namespaces that the two share, then what changes. Each batch ends with how far that
+is. Nothing is queued for a peer: it has a position in the logs of `claim_relay` and `outline_relay`.
 """
 
 from __future__ import annotations
 
 import asyncio
+import hashlib
+import re
+import secrets
 from collections import Counter
-from collections.abc import AsyncGenerator, Iterable, Iterator, Sequence
-from contextlib import suppress
-from itertools import islice
-from typing import get_args
+from collections.abc import AsyncGenerator, Iterator, Sequence
+from dataclasses import dataclass, field
 
-import msgspec
-
-from synapse_git.base.constants import FEED_IDLE_SECONDS, HUB_AGENT
-from synapse_hub.core.claim import Claim, TaskKey
-from synapse_hub.core.events import ClaimGranted, Event, TaskHandedOff
-from synapse_hub.core.messages import Message
+from synapse_git.base.constants import FEED_IDLE_SECONDS
+from synapse_hub.core.events import Event
 from synapse_hub.core.state import State
+from synapse_hub.hub_config import HubFile
+from synapse_hub.team.claim_relay import ClaimRelay
+from synapse_hub.team.feed_lines import Outlines, Snapshot, UpTo, encode_line
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
-from synapse_hub.team.outline_relay import OutlineRelay
+from synapse_hub.team.outline_relay import OutlineRelay, RelayPosition
 from synapse_hub.writer import Hub
 
-_PAGE = 500
-# Changes are gathered for so long, so that a busy hub tells of many at once.
-_GATHER_S = 0.03
+_PAGE_BYTES = 64 << 10
+# The event loop serves requests after this many pages, however many peers wait for one.
+_PAGES_AT_ONCE = 8
+# Changes are batched for this long. It grows with the team, since each batch costs a write to each peer.
+_BATCH_S = 0.03
+_BATCH_PER_PEER_S = 0.0005
+_CURSOR = re.compile(r"(\w+)\.(\d{1,18})\.(\d{1,18})", re.ASCII)
 
 
-class Line(msgspec.Struct, frozen=True, gc=False, tag_field="kind"):
-    """Base of all. Times are by the clock of the hub that tells, names as the hub that is told knows agents."""
+@dataclass(frozen=True)
+class _Sharing:
+    """What ``file`` means for one peer. ``edits`` has that setting for each namespace that the peer is sent.
 
-
-class Snapshot(Line, frozen=True, tag="snapshot"):
-    """All claims at event ``seq`` of the journal of ``hub_id`` follow. ``now``: what the lease clock shows."""
-
-    hub_id: str
-    seq: int
-    now: float
-
-
-class Claimed(Line, frozen=True, tag="claimed"):
-    """The claim as it is now. ``host``: the hub whose agent holds it."""
-
-    host: str
-    claim: Claim
-
-
-class Freed(Line, frozen=True, tag="freed"):
-    """Nobody holds the task any more."""
-
-    namespace: str
-    task_id: str
-
-
-class Letter(Line, frozen=True, tag="letter"):
-    """A message that waits for an agent of the hub that is told. ``seq``: its number here."""
-
-    seq: int
-    sender: str
-    to: str
-    body: str
-
-
-class Outlines(Line, frozen=True, tag="outlines"):
-    """An update of `outline_relay`. Releases before 0.6.0 skip it."""
-
-    update: msgspec.Raw
-
-
-class UpTo(Line, frozen=True, tag="up_to"):
-    """Everything up to event ``seq`` is told, and was so when the lease clock showed ``now``.
-
-    ``owns``: the namespaces that this hub says it owns (Spec: INV-CR-4); ``stamp``: see `RollbackCheck`;
-    ``urls``: where it is found, if that may change; ``moved``: namespaces of the listener that it has transferred;
-    ``edits``: that setting of each namespace in which the listener is a member. Releases before 0.6.0 send none.
-    ``new_url``: where this hub has moved its listener. ``machines``: the members of the listener's teams, or None if
-    they have not changed. Releases before 0.7.0 send none.
+    ``scope`` identifies this process and those namespaces. A position is valid only in its scope.
     """
 
-    seq: int
-    now: float
-    owns: tuple[str, ...] = ()
-    stamp: str = ""
-    urls: tuple[str, ...] = ()
-    moved: tuple[str, ...] = ()
-    edits: dict[str, str] = {}
-    new_url: str = ""
-    machines: tuple[str, ...] | None = None
+    file: HubFile
+    scope: str
+    edits: dict[str, str]
+    owned: tuple[str, ...]
+    moved: tuple[str, ...]
+    machines: tuple[str, ...]
 
 
-AnyLine = Snapshot | Claimed | Freed | Letter | Outlines | UpTo
-_KINDS = {line.__struct_config__.tag for line in get_args(AnyLine)}
-
-
-class _Kind(msgspec.Struct):
-    kind: str
-
-
-def decode_line(text: str) -> AnyLine | None:
-    """One line of a feed; None for a kind that a later release added. Raises: msgspec.MsgspecError."""
-    try:
-        line: AnyLine = msgspec.json.decode(text, type=AnyLine)
-    except msgspec.ValidationError:
-        if msgspec.json.decode(text, type=_Kind).kind in _KINDS:
-            raise
-        return None
-    return line
-
-
+@dataclass
 class Listener:
-    """One peer's open feed, and what it still has to be sent.
+    """One peer's open feed, and what it has been sent.
 
-    ``changed``: tasks to tell of, None: all. ``state``: what they are told from, and was the present at ``now``.
-
-    ``letters``: the number of the last message that was told.
+    ``state``: that of the last batch, which was the present at ``now``. ``seq``: the event up to which the peer has
+    all claims. ``letters``: the number of its last message. ``sharing``: None before the first batch.
     """
 
-    def __init__(self, state: State, outlines: OutlineRelay) -> None:
-        self.state = state
-        self.outlines = outlines
-        self.changed: set[TaskKey] | None = None
-        self.now = 0.0
-        self.letters = 0
-        self.shared: frozenset[str] = frozenset()
-        self.machines: set[str] = set()
-        self.news = asyncio.Event()
+    state: State
+    scope: str = ""
+    seq: int = 0
+    outlines: RelayPosition = field(default_factory=RelayPosition)
+    letters: int = 0
+    now: float = 0.0
+    sharing: _Sharing | None = None
 
 
 class Feed:
     """Streams changes to the other hubs of this hub's teams. On the event loop only."""
 
     def __init__(self, hub: Hub, team: Membership, outlines: OutlineBoard) -> None:
-        self._outlines = outlines
         self._hub = hub
         self._team = team
-        self._listeners: set[Listener] = set()
+        self._claims = ClaimRelay(hub.state, team)
+        self._outlines = OutlineRelay(outlines, team)
+        self._process_id = secrets.token_hex(8)
+        self._streams: set[asyncio.Event] = set()
+        self._is_waking = False
+        self._turns = asyncio.Semaphore(_PAGES_AT_ONCE)
         self._closed = False
         # How many feeds are open to each peer.
         self.connections = Counter[str]()
 
     def publish(self, events: Sequence[Event], state: State) -> None:
         """``state`` is what the hub knows after ``events``. Call it for each publication, in order."""
-        keys = set(_tasks(events))
-        for listener in self._listeners:
-            if state.seq - len(events) > listener.state.seq:
-                listener.changed = None  # some were missed
-            elif listener.changed is not None:
-                listener.changed |= keys
-            if state.seq >= listener.state.seq:
-                listener.state = state
-            listener.news.set()
-
-    def wake(self) -> None:
-        """The team or its outlines have changed: send a batch now."""
-        for listener in self._listeners:
-            listener.news.set()
-
-    def close(self) -> None:
-        """The hub stops: nobody is to wait for the end of what has none."""
-        self._closed = True
+        self._claims.publish(events, state)
         self.wake()
 
-    def listen(self, state: State) -> Listener:
-        """Somebody who has heard nothing yet, in a hub that knows ``state``."""
-        listener = Listener(state, OutlineRelay(self._outlines, self._team))
-        self._listeners.add(listener)
-        return listener
+    def wake(self) -> None:
+        """Claims, outlines or the team have changed: send a batch soon."""
+        if self._streams and not self._is_waking:
+            self._is_waking = True
+            delay_s = _BATCH_S + _BATCH_PER_PEER_S * len(self._streams)
+            asyncio.get_running_loop().call_later(delay_s, self._wake_streams)
 
-    async def stream(self, peer: str) -> AsyncGenerator[bytes, None]:
-        """The lines for ``peer``, until it leaves the team or goes away."""
-        listener = self.listen(self._hub.state)
+    def _wake_streams(self) -> None:
+        self._is_waking = False
+        for news in self._streams:
+            news.set()
+
+    def close(self) -> None:
+        """End all streams, since the hub stops."""
+        self._closed = True
+        self._wake_streams()
+
+    def listen(self, state: State, cursor: str = "") -> Listener:
+        """Begin a feed at ``state``, for a peer that has all up to ``cursor``. With a bad cursor it gets everything."""
+        if found := _CURSOR.fullmatch(cursor):
+            scope, seq, revision = found.groups()
+            return Listener(state, scope, int(seq), RelayPosition(int(revision)))
+        return Listener(state)
+
+    async def stream(self, peer: str, cursor: str = "") -> AsyncGenerator[bytes, None]:
+        """The lines for ``peer``, until it leaves the team or goes away. A slow peer pauses only its own stream."""
+        listener, news = self.listen(self._hub.state, cursor), asyncio.Event()
+        self._streams.add(news)
         self.connections[peer] += 1
         try:
+            await self._take_turn()
             while not self._closed and peer in self._team.peers:
+                news.clear()
                 lines = self.batch(peer, listener)
-                while page := b"".join(msgspec.json.encode(line) + b"\n" for line in islice(lines, _PAGE)):
+                while page := _next_page(lines):
                     if self._hub.behind:
                         return  # the hub that leads now tells it
                     yield page
-                with suppress(TimeoutError):
-                    await asyncio.wait_for(listener.news.wait(), FEED_IDLE_SECONDS)
-                    await asyncio.sleep(_GATHER_S)
+                    if len(page) >= _PAGE_BYTES:
+                        await self._take_turn()
+                if listener.outlines.revision >= self._outlines.revision:
+                    await _wait_for(news)
+                await self._take_turn()
         finally:
-            self._listeners.discard(listener)
+            self._streams.discard(news)
             self.connections[peer] -= 1
 
-    def batch(self, peer: str, listener: Listener) -> Iterator[AnyLine]:
-        """What ``peer`` has not been told yet. The state is immutable, so this may take its time."""
-        listener.news.clear()
-        state, known_until = listener.state, self._hub.known_until()
-        # Read together, before anything is yielded: a transfer changes all three.
-        owned, moved = tuple(self._team.owned()), tuple(self._team.moved_for(peer))
-        shared = frozenset(self._team.shared_with(peer)).intersection(owned)
-        machines = self._team.members_of(shared)
-        if self._hub.state.seq != state.seq:
-            known_until = state.last_at  # what came after it is about to be published here
-        now = listener.now = max(listener.now, known_until)
-        changed, listener.changed = listener.changed if shared == listener.shared else None, set()
-        listener.shared = shared
-        if changed is None:
-            yield Snapshot(self._hub.hub_id, state.seq, now)
-            changed = {key for key in state.claims if key[0] in shared}
+    async def _take_turn(self) -> None:
+        async with self._turns:
+            await asyncio.sleep(0)
+
+    def batch(self, peer: str, listener: Listener) -> Iterator[bytes]:
+        """The lines that ``peer`` has not been sent yet. The state is immutable, so this may take its time."""
+        clock = self._hub.known_until()
+        if self._claims.state.seq >= listener.state.seq:
+            listener.state = self._claims.state
+        state = listener.state
+        # If the hub knows more, that is about to be published here.
+        known_until = clock if self._hub.state.seq == state.seq else state.last_at
+        listener.now = max(listener.now, known_until)
+
+        before = listener.sharing
+        # Read before anything is yielded, since a transfer changes all of it.
+        sharing = before if before and before.file is self._team.settings else self._sharing(peer)
+        if listener.scope == sharing.scope:
+            changed = self._claims.changed(listener.seq, state)
+        else:
+            changed, listener.outlines = None, RelayPosition()
+        listener.sharing, listener.scope, listener.seq = sharing, sharing.scope, state.seq
+
+        if before is None or changed is None:
+            yield encode_line(Snapshot(self._hub.hub_id, state.seq, clock, resumed=changed is not None))
             listener.letters = 0
-        for key in changed:
-            if key[0] in shared:
-                yield self._claimed(peer, claim) if (claim := state.claims.get(key)) else Freed(*key)
-        for message in self._letters(peer, state, listener.letters):
-            listener.letters = max(listener.letters, message.seq)
-            yield self._letter(peer, message)
-        for namespace in shared:
-            yield from map(Outlines, listener.outlines.updates(peer, namespace))
-        edits: dict[str, str] = {name: self._team.edits(name) for name in shared}
-        new_machines = None if machines == listener.machines else tuple(sorted(machines))
-        listener.machines = machines
-        stamp = self._team.rollback.stamp()
-        yield UpTo(state.seq, now, owned, stamp, self._team.urls, moved, edits, self._team.new_url, new_machines)
+        for key in state.claims if changed is None else changed:
+            if key[0] in sharing.edits:
+                yield self._claims.line(peer, key, state)
+        for letter in self._claims.letters(peer, state, listener.letters):
+            listener.letters = letter.seq
+            yield encode_line(letter)
+        for update in self._outlines.updates(peer, sharing.edits, listener.outlines):
+            yield encode_line(Outlines(update))
+        yield encode_line(self._end(listener, sharing, before))
 
-    def _claimed(self, peer: str, claim: Claim) -> Claimed:
-        host = self._team.names.host(claim.owner)
-        checkpoint = claim.checkpoint if host == peer else None
-        renamed = claim.renamed(lambda name: self._team.names.told_to(peer, name))
-        return Claimed(host, msgspec.structs.replace(renamed, principal="", checkpoint=checkpoint))
+    def _sharing(self, peer: str) -> _Sharing:
+        team = self._team
+        file, owned = team.settings, tuple(team.owned())
+        shared = sorted(set(team.shared_with(peer)).intersection(owned))
+        return _Sharing(
+            file,
+            scope=hashlib.sha256(ascii((self._process_id, shared)).encode()).hexdigest()[:16],
+            edits={name: team.edits(name) for name in shared},
+            owned=owned,
+            moved=tuple(team.moved_for(peer)),
+            machines=tuple(sorted(team.members_of(shared))),
+        )
 
-    def _letters(self, peer: str, state: State, after: int) -> Iterable[Message]:
-        boxes = (box for name, box in state.mail.boxes.items() if name.startswith(f"{peer}/"))
-        return sorted((one for box in boxes for one in box if one.seq > after), key=lambda one: one.seq)
+    def _end(self, listener: Listener, sharing: _Sharing, before: _Sharing | None) -> UpTo:
+        knows_machines = before is not None and before.machines == sharing.machines
+        return UpTo(
+            listener.seq,
+            listener.now,
+            owns=sharing.owned,
+            stamp=self._team.rollback.stamp(),
+            urls=self._team.urls,
+            moved=sharing.moved,
+            edits=sharing.edits,
+            new_url=self._team.new_url,
+            machines=None if knows_machines else sharing.machines,
+            cursor=f"{listener.scope}.{listener.seq}.{listener.outlines.revision}",
+            more=listener.outlines.revision < self._outlines.revision,
+        )
 
-    def _letter(self, peer: str, message: Message) -> Letter:
-        sent, names = message.sent, self._team.names
-        sender = sent.sender if sent.sender == HUB_AGENT else names.told_to(peer, sent.sender)
-        return Letter(message.seq, sender, names.told_to(peer, sent.to or ""), sent.body)
+
+def _next_page(lines: Iterator[bytes]) -> bytes:
+    """Join the next lines, until they fill a page or end."""
+    page = bytearray()
+    for line in lines:
+        page += line
+        if len(page) >= _PAGE_BYTES:
+            break
+    return bytes(page)
 
 
-def _tasks(events: Iterable[Event]) -> Iterator[TaskKey]:
-    """The tasks that events are about."""
-    for event in events:
-        if isinstance(event, ClaimGranted | TaskHandedOff):
-            yield event.claim.key
-        elif (task_id := getattr(event, "task_id", None)) and (namespace := getattr(event, "namespace", None)):
-            yield namespace, task_id
+async def _wait_for(news: asyncio.Event) -> None:
+    """Wait for news, or until a keep-alive is due."""
+    keep_alive = asyncio.get_running_loop().call_later(FEED_IDLE_SECONDS, news.set)
+    try:
+        await news.wait()
+    finally:
+        keep_alive.cancel()

@@ -14,8 +14,9 @@ import pytest
 from synapse_hub.core.commands import Acknowledge, SaveCheckpoint, SendMessage, UpdateTask
 from synapse_hub.hub_config import HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import open_reader, read
-from synapse_hub.team.feed import AnyLine, Claimed, Feed, Letter, Snapshot, UpTo
+from synapse_hub.team.feed import Feed
 from synapse_hub.team.feed_client import FeedReader
+from synapse_hub.team.feed_lines import AnyLine, Claimed, Letter, Snapshot, UpTo, decode_line
 from synapse_hub.team.lease_cache import Moment, OwnerClaims
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
@@ -55,9 +56,9 @@ class Teller:
 
     def hears(self) -> list[AnyLine]:
         """The next batch, as it is read by b."""
-        lines = list(self.feed.batch("b", self.listener))
+        lines = list(map(decode_line, self.feed.batch("b", self.listener)))
         for line in lines:
-            self.reader.take(msgspec.json.decode(msgspec.json.encode(line), type=AnyLine))
+            self.reader.take(line)
         return lines
 
     def known(self) -> dict[str, str]:
@@ -107,7 +108,7 @@ def test_what_does_not_begin_with_a_snapshot_is_not_believed(teller: Teller) -> 
     """Nothing would say by which clock its times are."""
     teller.hears()
     teller.held("one")
-    (changed, end) = teller.feed.batch("b", teller.listener)
+    (changed, end) = map(decode_line, teller.feed.batch("b", teller.listener))
     reader = FeedReader(teller.claims, "b", Moment(0.0, 0.0))
     for line in (changed, end):
         with pytest.raises(ValueError, match="snapshot"):

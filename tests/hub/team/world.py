@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
+from copy import deepcopy
 from functools import partial
 from typing import Any, Protocol
 
@@ -36,8 +37,9 @@ from synapse_hub.core.events import Event, NamespaceGoverned
 from synapse_hub.core.refusals import Decided, Outcome
 from synapse_hub.core.state import State, apply_all
 from synapse_hub.hub_config import HubFile
-from synapse_hub.team.feed import AnyLine, Feed
-from synapse_hub.team.feed_client import Batch, FeedReader
+from synapse_hub.team.feed import Feed
+from synapse_hub.team.feed_client import Batch, FeedCopy, FeedReader
+from synapse_hub.team.feed_lines import AnyLine, decode_line
 from synapse_hub.team.lease_cache import Moment, OwnerClaims, OwnerClock, claim_of
 from synapse_hub.team.membership import Names
 from synapse_hub.team.outline_board import OutlineBoard
@@ -184,9 +186,9 @@ class Turn:
 class Stream:
     """A connection to the feed. ``told``: batches that are on their way; ``opened``: by the member, once."""
 
-    def __init__(self, feed: Feed, state: State) -> None:
+    def __init__(self, feed: Feed, state: State, cursor: str) -> None:
         self.feed = feed
-        self.listener = feed.listen(state)
+        self.listener = feed.listen(state, cursor)
         self.opened = False
         self.told: list[list[AnyLine]] = []
 
@@ -210,6 +212,7 @@ class Edge(Machine):
         self.claims = OwnerClaims(self.name, self.moment(true))
         self.stream: Stream | None = None
         self.reader: FeedReader | None = None
+        self.copy = FeedCopy()
 
 
 class World:
@@ -373,16 +376,19 @@ class World:
     def connect(self, edge: Edge) -> None:
         """Ask for the feed."""
         lives, sent = edge.lives, edge.moment(self.true)
+        copy = deepcopy(edge.copy)  # here, unlike in a hub, the connection before may still bring lines
+        cursor = copy.cursor
 
         def act(_: float) -> Any:
-            stream = Stream(self.owner.feed, self.owner.state)
+            stream = Stream(self.owner.feed, self.owner.state, cursor)
             self.tell_on(edge, stream)
             return stream
 
         def take(stream: Any, _: float) -> None:
             if edge.lives == lives and not stream.opened:
                 stream.opened = True
-                edge.stream, edge.reader = stream, FeedReader(edge.claims, edge.name, self.counted_from(edge, sent))
+                edge.stream, edge.copy = stream, copy
+                edge.reader = FeedReader(edge.claims, edge.name, self.counted_from(edge, sent), copy)
 
         self.send(edge, act, take)
 
@@ -394,7 +400,7 @@ class World:
 
     def tell_on(self, edge: Edge, stream: Stream) -> None:
         if stream.feed is self.owner.feed:
-            stream.told.append(list(stream.feed.batch(edge.name, stream.listener)))
+            stream.told.append(list(map(decode_line, stream.feed.batch(edge.name, stream.listener))))
 
     def hear(self) -> None:
         """An edge reads on, however late; what was taken away it gives back."""

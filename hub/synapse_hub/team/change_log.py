@@ -1,0 +1,40 @@
+"""Which keys have changed since a revision. One log serves all readers, and each reader keeps only a number."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import Generic, TypeVar
+
+Key = TypeVar("Key")
+
+
+class ChangeLog(Generic[Key]):
+    """A compacted log: it has each key once, at the revision of its last change."""
+
+    def __init__(self) -> None:
+        self._revisions: OrderedDict[Key, int] = OrderedDict()
+
+    def __len__(self) -> int:
+        return len(self._revisions)
+
+    def add(self, key: Key, revision: int) -> None:
+        """Record a change. ``revision`` must not be lower than any before it."""
+        self._revisions[key] = revision
+        self._revisions.move_to_end(key)
+
+    def remove(self, key: Key) -> None:
+        del self._revisions[key]
+
+    def drop_oldest(self) -> int:
+        """Drop the oldest change, and return its revision."""
+        return self._revisions.popitem(last=False)[1]
+
+    def since(self, revision: int) -> list[tuple[Key, int]]:
+        """List the keys that changed after ``revision``, each with its own, oldest first."""
+        changes = []
+        for key, changed_at in reversed(self._revisions.items()):
+            if changed_at <= revision:
+                break
+            changes.append((key, changed_at))
+        changes.reverse()
+        return changes

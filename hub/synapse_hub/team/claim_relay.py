@@ -1,0 +1,119 @@
+"""The claims and letters in a feed. Of checkpoints and letters a peer gets only its own agents', and no principals."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import HUB_AGENT, MAX_CACHED_CLAIMS
+from synapse_hub.core.claim import Claim, TaskKey
+from synapse_hub.core.events import ClaimGranted, Event, TaskHandedOff
+from synapse_hub.core.messages import Mail, Message
+from synapse_hub.core.state import State
+from synapse_hub.team.change_log import ChangeLog
+from synapse_hub.team.feed_lines import Claimed, Freed, Letter, encode_line
+from synapse_hub.team.membership import Membership
+
+# A peer that is behind by more tasks gets a snapshot.
+_MAX_LOGGED = 10_000
+
+
+class _SharedLine(NamedTuple):
+    """A claim's line for all peers but ``hosts``, whose own agents it names."""
+
+    claim: Claim
+    hosts: frozenset[str]
+    line: bytes
+
+
+class ClaimRelay:
+    """Logs which tasks change, and encodes each claim once for all peers. ``state``: the last one published."""
+
+    def __init__(self, state: State, team: Membership) -> None:
+        self.state = state
+        self._team = team
+        self._log = ChangeLog[TaskKey]()
+        # The log has all changes after this event.
+        self._logged_from = state.seq
+        self._lines: dict[TaskKey, _SharedLine] = {}
+        self._lines_file = team.settings
+        self._mail: Mail | None = None
+        self._mail_by_host: dict[str, list[Message]] = {}
+
+    def publish(self, events: Sequence[Event], state: State) -> None:
+        """Log the events that have led to ``state``."""
+        if state.seq - len(events) != self.state.seq:  # some were missed, as after a reload of the journal
+            self._log, self._logged_from = ChangeLog(), state.seq - len(events)
+        self.state = state
+        for key in _tasks(events):
+            self._log.add(key, state.seq)
+            self._lines.pop(key, None)
+        while len(self._log) > _MAX_LOGGED:
+            self._logged_from = self._log.drop_oldest()
+
+    def changed(self, seq: int, state: State) -> list[TaskKey] | None:
+        """List the tasks that have changed between event ``seq`` and ``state``. None if the log cannot tell."""
+        if seq == state.seq:
+            return []
+        if self._logged_from <= seq < state.seq <= self.state.seq:
+            return [key for key, _ in self._log.since(seq)]
+        return None
+
+    def line(self, peer: str, key: TaskKey, state: State) -> bytes:
+        """Encode for ``peer`` who holds a task in ``state``."""
+        claim = state.claims.get(key)
+        if claim is None:
+            return encode_line(Freed(*key))
+        if self._lines_file is not self._team.settings:  # agents' names depend on the peers
+            self._lines, self._lines_file = {}, self._team.settings
+        shared = self._lines.get(key)
+        if shared and shared.claim is claim and peer not in shared.hosts:
+            return shared.line
+        line = encode_line(self._claimed(peer, claim))
+        agents = [claim.owner, *(giver.owner for giver in claim.givers)]
+        hosts = frozenset(map(self._team.names.host, agents))
+        if peer not in hosts and peer in self._team.names.peers:
+            self._lines[key] = _SharedLine(claim, hosts, line)
+            trim(self._lines, MAX_CACHED_CLAIMS)
+        return line
+
+    def letters(self, peer: str, state: State, after: int) -> list[Letter]:
+        """List the messages that wait for agents of ``peer``, from the one after number ``after`` on."""
+        if state.mail is not self._mail:
+            self._mail, self._mail_by_host = state.mail, _by_host(state.mail)
+        return [self._letter(peer, message) for message in self._mail_by_host.get(peer, ()) if message.seq > after]
+
+    def _claimed(self, peer: str, claim: Claim) -> Claimed:
+        host = self._team.names.host(claim.owner)
+        checkpoint = claim.checkpoint if host == peer else None
+        renamed = claim.renamed(lambda name: self._team.names.told_to(peer, name))
+        return Claimed(host, msgspec.structs.replace(renamed, principal="", checkpoint=checkpoint))
+
+    def _letter(self, peer: str, message: Message) -> Letter:
+        sent, names = message.sent, self._team.names
+        sender = sent.sender if sent.sender == HUB_AGENT else names.told_to(peer, sent.sender)
+        return Letter(message.seq, sender, names.told_to(peer, sent.to or ""), sent.body)
+
+
+def _tasks(events: Iterable[Event]) -> Iterator[TaskKey]:
+    """The tasks that events are about."""
+    for event in events:
+        if isinstance(event, ClaimGranted | TaskHandedOff):
+            yield event.claim.key
+        elif (task_id := getattr(event, "task_id", None)) and (namespace := getattr(event, "namespace", None)):
+            yield namespace, task_id
+
+
+def _by_host(mail: Mail) -> dict[str, list[Message]]:
+    """Group the waiting messages by their recipient's hub, each group in order."""
+    by_host: dict[str, list[Message]] = {}
+    for name, box in mail.boxes.items():
+        host, slash, _ = name.partition("/")
+        if slash:
+            by_host.setdefault(host, []).extend(box)
+    for messages in by_host.values():
+        messages.sort(key=lambda message: message.seq)
+    return by_host
