@@ -69,13 +69,11 @@ class EarlierWorkCheck:
         """By a claim the agent says that the work in a file is its own, such as that of its last run."""
         state, now = self._guard.services.claims.state(), self._guard.services.hub.now()
         rest = dict(zip(changed_paths.in_tree(paths, here), paths, strict=True))
-        for tree in {tree_key("", here.tree()), tree_key(here.namespace(), "")}:
-            for claim in state.live_in(tree, now):
-                if claim.owner == agent:
-                    held = Paths([*claim.scope()])
-                    rest = {
-                        key: path for key, path in rest.items() if not held.touch(*comparable(claim.worktree, [key]))
-                    }
+        trees = {tree_key("", here.tree()), tree_key(here.namespace(), "")}
+        for claim in state.owned(agent, now):
+            if claim.tree in trees:
+                held = Paths([*claim.scope()])
+                rest = {key: path for key, path in rest.items() if not held.touch(*comparable(claim.worktree, [key]))}
         return [*rest.values()]
 
 

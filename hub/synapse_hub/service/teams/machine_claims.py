@@ -19,7 +19,7 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.constants import AUTOMATIC, NAMES_TREE
 from synapse_hub.async_writer import transact
 from synapse_hub.core.automatic_claims import paths_within
-from synapse_hub.core.claim import Claim, TaskKey, comparable, tree_key
+from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, HandOff, ReleaseClaim, TakeClaim, TaskCommand
 from synapse_hub.core.state import State, with_claim
 from synapse_hub.service.teams import claim_records
@@ -102,9 +102,7 @@ class MachineClaims:
     def without_worktree(self, namespace: str) -> list[Claim]:
         """The parts of claims on the whole project that belong to no checkout, such as those of ``claim --shared``."""
         found = []
-        for claim in self.state().live_in(tree_key(namespace, ""), self._hub.now()):
-            if not self._is_own(claim):
-                continue
+        for claim in self._own_in(tree_key(namespace, "")):
             if part := narrowed(claim, paths_of(claim) - self._record_of(claim).with_origin()):
                 found.append(part)
         return found
@@ -136,6 +134,17 @@ class MachineClaims:
             if record.granted_by == owner and not cache.knows(key) and (claim := record.remaining()):
                 found.append(claim)
         return found
+
+    def _own_in(self, tree: TreeKey) -> list[Claim]:
+        """List this machine's live claims in a tree. It goes by agent, since members may hold thousands there."""
+        state, now, names = self.state(), self._hub.now(), self._team.names
+        if tree not in state.trees:
+            return []
+        found = []
+        for agent in state.by_owner:
+            if names.host(agent) == names.me:
+                found += [claim for claim in state.owned(agent, now) if claim.tree == tree]
+        return sorted(found, key=lambda claim: claim.key)
 
     def _is_own(self, claim: Claim) -> bool:
         return self._team.names.host(claim.owner) == self._team.id and not claim.revoked
