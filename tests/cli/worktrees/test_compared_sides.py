@@ -178,3 +178,12 @@ def test_a_conflict_with_one_of_two_possible_bases_says_so(repo):
     assert "only if the branch is meant for develop" in repo.synapse("conflicts").out
     sh(repo, "git switch -qc feature develop; put 20 a; save; cd ../task; git checkout -q .; put 20 b")
     assert "only if both are meant for the same branch" in repo.synapse("conflicts").out
+
+
+def test_many_conflicts_elsewhere_are_counted_after_those_of_this_worktree(repo):
+    sh(repo, "for n in $(seq 12); do on crowd-$n 5 $n; done; on rival 20 theirs")
+    clone(repo)
+    sh(repo, "on other 5 ours; on mine 20 ours; git switch -q other; git worktree add -q ../mine mine")
+    listed = repo.synapse("conflicts", cwd=repo.cwd.parent / "mine").out.split("\n\n")
+    assert len(listed) == 11 and "origin/rival" in listed[0] and listed[-1].startswith("and 3 more")
+    assert len(elsewhere(repo)) == 13
