@@ -11,6 +11,7 @@ from typing import Generic, TypeVar
 
 import msgspec
 
+from synapse_git.agents import agent_names
 from synapse_git.base.constants import COMMAND, MAX_WAITERS
 from synapse_hub.core import refusals
 from synapse_hub.core.claim import TaskKey
@@ -31,9 +32,12 @@ class Deadline(msgspec.Struct, frozen=True):
 
 
 class Waiter(msgspec.Struct, frozen=True):
-    """A refused claim that waits. ``owners``: whom it waits for; ``tasks``: what has to end."""
+    """A refused claim that waits. ``owners``: whom it waits for; ``tasks``: what has to end.
 
-    agent: str
+    ``stalled``: the holders that release nothing meanwhile. A holder is an agent's name, or the process of a run.
+    """
+
+    stalled: frozenset[str]
     deadline: Deadline
     refusal: Refusal
     owners: frozenset[str]
@@ -63,29 +67,29 @@ class WaitingRoom(Generic[T]):
         """Let a refused request (go on to) wait; a refusal where it must not: nothing passing, over, a circle."""
         if refusal.reason not in _PASSING or deadline.until <= now or not deadline.alive():
             return refusal
-        agent = command.agent
-        # What was taken away ends by itself, and so does a command, whatever its holder waits for.
+        stalled = _stalled_by(command)
+        # What was taken away ends by itself, and so does a `with`, whatever its holder waits for.
         owners = frozenset(
-            conflict.claim.owner
+            conflict.claim.process or conflict.claim.owner
             for conflict in refusal.conflicts
             if not conflict.claim.revoked and not conflict.claim.task_id.startswith(COMMAND)
         )
-        if self._reaches(owners, agent):
+        if self._reaches(owners, stalled):
             owner = refusal.conflicts[0].claim.owner
-            return Refusal("WAIT_CYCLE", *refusals.wait_cycle(agent, owner), refusal.conflicts)
+            return Refusal("WAIT_CYCLE", *refusals.wait_cycle(command.agent, owner), refusal.conflicts)
         if len(self._waiters) >= MAX_WAITERS and one not in self._waiters:
             return Refusal("QUOTA_EXCEEDED", f"{MAX_WAITERS} claims wait already", "Try again later")
         tasks = frozenset(conflict.claim.key for conflict in refusal.conflicts)
-        self._waiters[one] = Waiter(agent, deadline, refusal, owners, tasks)
+        self._waiters[one] = Waiter(stalled, deadline, refusal, owners, tasks)
         return None
 
-    def _reaches(self, owners: Iterable[str], agent: str) -> bool:
-        """Does anyone of ``owners`` wait, directly or through others, for ``agent``?"""
+    def _reaches(self, owners: Iterable[str], stalled: frozenset[str]) -> bool:
+        """Does anyone of ``owners`` wait, directly or through others, for one of ``stalled``?"""
         seen: set[str] = set()
         pending = set(owners)
-        while pending and agent not in pending:
+        while pending and stalled.isdisjoint(pending):
             seen |= pending
-            waited_for = (waiter.owners for waiter in self._waiters.values() if waiter.agent in pending)
+            waited_for = (waiter.owners for waiter in self._waiters.values() if waiter.stalled & pending)
             pending = set().union(*waited_for) - seen
         return bool(pending)
 
@@ -108,6 +112,14 @@ class WaitingRoom(Generic[T]):
             for one, waiter in self._waiters.items()
             if waiter.deadline.until <= now or not waiter.deadline.alive()
         ]
+
+
+def _stalled_by(command: TakeClaim) -> frozenset[str]:
+    stalled = {command.agent, *command.within}
+    if command.process and agent_names.is_session(command.agent):
+        # A session waits for its subagent, whose run has no time limit.
+        stalled.add(command.agent.partition(agent_names.SUBAGENT)[0])
+    return frozenset(stalled)
 
 
 class DueLeases:

@@ -176,7 +176,7 @@ def test_a_takeover_is_told_to_whom_it_was_taken_from(rig: Rig) -> None:
     rig.answer(ReleaseClaim(agent="ben", namespace="", task_id="t1", force=True, reason_text="ana is away"))
     assert told(rig, "ana") == [
         'ben took task t1 (src, a b in /srv/shop) away from you: "ana is away". Before you continue, claim it '
-        "again: synapse-git claim -t t1 src 'a b'"
+        "again: synapse-git claim -t t1 src 'a b' --agent ana"
     ]
     rig.answer(take("t2", "cyd", ()))
     rig.answer(ReleaseClaim(agent="cyd", namespace="", task_id="t2", force=True, reason_text="mine"))
@@ -209,14 +209,14 @@ def test_an_expiry_is_told_to_its_owner(rig: Rig) -> None:
     (text,) = told(rig, "ana")
     assert text.startswith("your lease ran out on tasks t00 (d00), t01 (d01), ")
     assert text.endswith(
-        "t09 (d09) and 2 more. If you are still working on it, claim again: synapse-git claim -t t00 d00"
+        "t09 (d09) and 2 more. If you are still working on it, claim again: synapse-git claim -t t00 d00 --agent ana"
     )
     one, other = sorted(told(rig, "ben"))
     assert one == (
         "your lease ran out on task b1 (b1). cyd holds the task now; ask before you continue: "
         "synapse-git send --to cyd TEXT"
     )
-    assert other.endswith("claim again: synapse-git claim -t b2 b2")
+    assert other.endswith("claim again: synapse-git claim -t b2 b2 --agent ben")
     rig.answer(take("d1", "dee", ("x",), ttl_s=30.0))
     rig.clock.at += 30
     rig.answer(take("d1", "dee", ("x",)))

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base import constants
+from synapse_git.base import constants, texts
 from synapse_hub.core import events, path_index
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey
 from synapse_hub.core.expiring_map import ExpiringMap
@@ -21,6 +21,9 @@ from synapse_hub.core.messages import Board, Mail, acknowledged, delivered, note
 from synapse_hub.core.names import Names
 from synapse_hub.core.namespace_owners import Team, with_ownership, with_report
 from synapse_hub.core.persistent_map import Map
+
+UNFINISHED_S = 86_400.0
+"""How long the views list an unfinished task."""
 
 # sender (principal and agent), verb, key
 AnswerKey = tuple[str, str, str]
@@ -45,6 +48,7 @@ class State(msgspec.Struct, frozen=True):
     answers: ExpiringMap[AnswerKey, Answer] = ExpiringMap()
     denials: ExpiringMap[str, None] = ExpiringMap()
     checkpoints: ExpiringMap[TaskKey, Any] = ExpiringMap()
+    failed_runs: ExpiringMap[TaskKey, None] = ExpiringMap()
     principals: ExpiringMap[str, str] = ExpiringMap()
     mail: Mail = Mail()
     board: Board = Board()
@@ -174,7 +178,8 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
 def _grant(state: State, claim: Claim) -> State:
     capacity = constants.MAX_REMEMBERED_NAMES
     principals = state.principals.put(claim.owner, claim.granted_at, claim.principal, capacity=capacity)
-    state = replace(state, principals=principals, checkpoints=state.checkpoints.without(claim.key))
+    checkpoints, failed_runs = state.checkpoints.without(claim.key), state.failed_runs.without(claim.key)
+    state = replace(state, principals=principals, checkpoints=checkpoints, failed_runs=failed_runs)
     return with_claim(state, claim.key, claim)
 
 
@@ -226,6 +231,9 @@ def _retain(state: State, key: TaskKey, at: float) -> State:
     """Without the claim, but with its checkpoint for whoever comes next. Spec: INV-LL-2, INV-CR-3."""
     claim = state.claims.get(key)
     state = _drop(state, key)
+    if claim and claim.process and texts.is_chosen(claim.task_id):
+        failed = state.failed_runs.put(key, at, None, keep_s=UNFINISHED_S, capacity=constants.MAX_RETAINED_CHECKPOINTS)
+        state = replace(state, failed_runs=failed)
     if claim is None or claim.checkpoint is None:
         return state
     return _keep_checkpoint(state, key, at, claim.checkpoint)
@@ -280,4 +288,7 @@ def _remember_answer(state: State, event: events.CommandAnswered) -> State:
     key, answer = (event.sender, event.verb, event.key), (event.digest, event.answer)
     # The decision sees to it that none goes early.
     keep_s, capacity = constants.IDEMPOTENCY_RETENTION_SECONDS, constants.MAX_IDEMPOTENCY_KEYS
+    capacity = max(capacity, len(state.answers))
+    if event.verb == "release":
+        capacity = constants.MAX_IDEMPOTENCY_KEYS + constants.RESERVED_RELEASE_KEYS
     return replace(state, answers=state.answers.put(key, event.at, answer, keep_s=keep_s, capacity=capacity))

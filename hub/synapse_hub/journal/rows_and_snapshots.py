@@ -119,6 +119,7 @@ class _Image(msgspec.Struct, frozen=True):
     absent_names: list[tuple[str, float, NameBound]] = []
     keys: list[tuple[str, float, KeyPinned]] = []
     owed: list[tuple[int, float, ReportOwed]] = []
+    failed_runs: list[tuple[tuple[str, str], float, None]] = []
     format: int = formats.SNAPSHOT
 
 
@@ -143,6 +144,7 @@ def capture(state: State, head: bytes) -> Snapshot:
         list(state.names.absent.items()),
         list(state.names.keys.items()),
         list(state.team.reports.items()),
+        list(state.failed_runs.items()),
     )
     body = msgspec.json.encode(image)
     return Snapshot(state.seq, head, hashlib.sha256(body).digest(), body)
@@ -160,6 +162,7 @@ def restore(snapshot: Snapshot) -> State:
         answers=ExpiringMap.of(image.answers),
         denials=ExpiringMap.of(image.denials),
         checkpoints=ExpiringMap.of(image.checkpoints),
+        failed_runs=ExpiringMap.of(image.failed_runs),
         principals=ExpiringMap.of(image.principals),
         mail=messages.restored(image.mail),
         board=messages.restored_board(image.notes, image.offers),

@@ -63,7 +63,7 @@ def claim_of(document: dict[str, Any]) -> Claim:
     try:
         ttl_s = max(document["lease_expires_at"] - document["granted_at"], MINIMUM_TTL_SECONDS)
         fields = {name: document[name] for name in (*_FIELDS, "granted_at", "lease_expires_at")}
-        fields["givers"] = document.get("givers", ())
+        fields |= {name: document[name] for name in ("givers", "process", "origin") if name in document}
         return msgspec.convert({**fields, "principal": "", "ttl_s": ttl_s}, Claim)
     except (KeyError, TypeError, msgspec.ValidationError) as error:
         raise ValueError(f"the answer holds no claim: {error}") from error

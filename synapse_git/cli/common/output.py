@@ -10,7 +10,6 @@ from contextlib import contextmanager, suppress
 from typing import Any, TextIO
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import COMMAND
 from synapse_git.base.errors import EXIT_USAGE, Refused, SynapseError
 from synapse_git.cli.common import path_display
 
@@ -91,7 +90,7 @@ def claims_table(claims: Sequence[Claim], where: Callable[[Claim], str], now: fl
             paths(one, most=3),
             until(one, now),
             where(one),
-            repo_paths.show(one["note"]) if one["note"] else "",
+            _status_and_note(one),
         )
         for one in claims
     ]
@@ -103,6 +102,13 @@ def claims_table(claims: Sequence[Claim], where: Callable[[Claim], str], now: fl
         widths = columns.fit(cells, headings, {"PATHS": 24, "WHERE": 12, "NOTE": 16}, width)
         rows = [tuple(columns.cut(row[name], widths[name]) for name in headings) for row in cells[1:]]
     table(headings, rows)
+
+
+def _status_and_note(claim: Claim) -> str:
+    note = repo_paths.show(claim["note"]) if claim["note"] else ""
+    if claim.get("status", "claimed") in ("", "claimed", "revoked"):
+        return note
+    return f"({texts.said(claim['status'])}) {note}".rstrip()
 
 
 def error(error: SynapseError, *, json: bool) -> None:
@@ -156,7 +162,7 @@ def offer(one: Mapping[str, Any]) -> str:
 
 def until(claim: Claim, now: float) -> str:
     """When a claim expires, by this machine's clock; ``now`` is the hub's, at which the claim was told."""
-    if claim["task_id"].startswith(COMMAND):
+    if texts.ends_with_command(claim) and claim.get("status") != "revoked":
         return "its command ends"
     moment = texts.hub_moment(claim["lease_expires_at"], now)
     # One that was taken away keeps others out until then, and is its holder's no more.

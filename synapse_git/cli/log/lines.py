@@ -74,6 +74,13 @@ def _noted(item: Event) -> str:
     return f': "{repo_paths.show(item["note"])}"' if item["note"] else ""
 
 
+def _released(event: Event) -> str:
+    if event.get("forced") and event["by"] != event["owner"]:
+        return _revoked(event)
+    released = f"{event['by']} released {texts.task(event['task_id'])}"
+    return f'{released}: "{texts.said(event["reason_text"])}"' if event.get("reason_text") else released
+
+
 def _revoked(event: Event) -> str:
     reason = texts.said(event["reason_text"])
     if event["by"] == HUB_AGENT:
@@ -171,9 +178,7 @@ def _unknown(event: Event) -> str:
 WORDS: dict[str, Callable[[Event], str]] = {
     "claim_granted": _granted,
     "lease_extended": lambda e: f"{texts.task(e['task_id'])} now runs until {texts.moment(e['lease_expires_at'])}",
-    "claim_released": lambda e: (
-        _revoked(e) if e.get("forced") and e["by"] != e["owner"] else f"{e['by']} released {texts.task(e['task_id'])}"
-    ),
+    "claim_released": _released,
     "claim_revoked": _revoked,
     "task_updated": lambda e: f"{texts.task(e['task_id'])} is {e['status']}, version {e['version']}{_noted(e)}",
     "task_handed_off": lambda e: (

@@ -67,7 +67,7 @@ class Registered(Struct, frozen=True, kw_only=True):
 class RunningWait(Wait, frozen=True, kw_only=True):
     """A wait of ``agent``, listed under the id ``worktree``.
 
-    ``task``, ``epoch``: the claim in its way; '' if it only waits for the end of the holder's turn.
+    ``task``, ``epoch``: the claim in its way; '' if it only waits for the end of the holder's turn or run.
     """
 
     agent: str

@@ -73,7 +73,7 @@ class Places:
         places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
         for claim in self._claims(only):
             if not claim.revoked and not claim.owner.startswith(agent_names.PROOF):
-                places[claim.tree].setdefault(self._name(claim.owner), []).append(claim)
+                places[self._shown_in(claim)].setdefault(self._name(claim.owner), []).append(claim)
         for worktree, agent in self._others():
             shown = worktree in self._state.worktrees and not self._details.of(worktree).gone
             if shown and only in ("", worktree) and not agent.startswith(agent_names.PROOF):
@@ -85,6 +85,12 @@ class Places:
         order = sorted(places, key=lambda tree: (_for_display(self._root(tree[1])) or "~~", tree))
         names = worktree_rows.short_names({self._root(worktree) for _, worktree in order} - {""})
         return worktree_rows.by_urgency(self._worktree(tree, places[tree], names) for tree in order)
+
+    def _shown_in(self, claim: Claim) -> TreeKey:
+        """A shared claim is shown under the worktree in which it was typed, if that is on this machine."""
+        if claim.origin in self._state.worktrees and not self._details.of(claim.origin).gone:
+            return ("", claim.origin)
+        return claim.tree
 
     def _with_siblings(self, in_use: Collection[str]) -> list[str]:
         """All worktrees of each repository in which there is something to see."""
@@ -133,7 +139,7 @@ class Places:
             worktree=worktree,
             root=to_wire(root),
             repository=repository,
-            name=names.get(root) or f"shared: {texts.said(namespace)}",
+            name=names.get(root) or f"shared: {self._project_name(namespace)}",
             place=_for_display(root),
             project=namespace,
             lost=self._checkouts.watched(worktree).lost,
@@ -163,8 +169,26 @@ class Places:
             files=len(paths),
             everything=any(not claim.paths for claim in claims),
             paths=[show(path) for path in islice(dict.fromkeys([*edited, *paths]), SHOWN_PATHS)],
-            tasks=[Task(claim.task_id, texts.said(claim.note), claim.owner) for claim in claims],
+            tasks=[Task(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim)) for claim in claims],
         )
+
+    def _title(self, claim: Claim) -> str:
+        """``login (review), until 14:30:00``."""
+        has_status = claim.status != "claimed"
+        if not texts.is_chosen(claim.task_id) and not has_status and not claim.process:
+            return ""
+        name = texts.task(claim.task_id).removeprefix("task ")
+        if has_status:
+            name += f" ({texts.said(claim.status)})"
+        end = "its command ends" if claim.process else texts.moment(claim.lease_expires_at + self._ahead)
+        return f"{name}, until {end}"
+
+    def _project_name(self, namespace: str) -> str:
+        """A team has a name. A project without one is called after its repository's directory."""
+        for entry in self._state.worktrees.values():
+            if entry.namespace == namespace and namespace.startswith("local:"):
+                return texts.said(os.path.basename(entry.repository.removesuffix("/.git")))
+        return texts.said(namespace)
 
     def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> Agent:
         state = self._details.agents.of(name)

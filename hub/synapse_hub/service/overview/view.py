@@ -11,13 +11,14 @@ from itertools import chain
 import msgspec
 
 from synapse_git.agents import agent_names
+from synapse_git.base import texts
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.merging.outlines.outline import Machine
 from synapse_git.views import conflict_items, team_work
 from synapse_git.views.items import Item, ListedItem
 from synapse_git.views.reader import Reader
 from synapse_git.views.replies.machines import RemoteMachine
-from synapse_git.views.replies.overview import Activity, Snapshot, Span
+from synapse_git.views.replies.overview import Activity, Snapshot, Span, Unfinished
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
@@ -29,6 +30,7 @@ from synapse_hub.service.overview.news import SHOWN_PATHS
 from synapse_hub.service.overview.places import Places, clock_ahead
 from synapse_hub.service.overview.spelling import ViewSpelling
 from synapse_hub.service.scratch_worktrees import is_scratch
+from synapse_hub.service.unfinished_tasks import UnfinishedTasks
 from synapse_hub.service.waiters import Waiters
 from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.team.outline_board import OutlineBoard
@@ -59,7 +61,9 @@ class Overview:
         journal_path: str,
         outlines: OutlineBoard,
         waiters: Waiters,
+        unfinished: UnfinishedTasks,
     ) -> None:
+        self._unfinished = unfinished
         self._waiters = waiters
         self._outlines = outlines
         self._hub = hub
@@ -112,7 +116,16 @@ class Overview:
             news=[msgspec.structs.replace(event, at=int(event.at + ahead)) for event in news],
             activity=self._activity(),
             machines=self._machines(),
+            unfinished=self._unfinished_tasks(),
         )
+
+    def _unfinished_tasks(self) -> list[Unfinished]:
+        projects = {(entry.repository, entry.namespace) for entry in self._hub.state.worktrees.values()}
+        found = []
+        for repository, namespace in sorted(projects):
+            if tasks := self._unfinished.cached(namespace):
+                found.append(Unfinished(repository, texts.unfinished(tasks)))
+        return found
 
     def _machines(self) -> list[RemoteMachine]:
         machines: list[Machine] = []

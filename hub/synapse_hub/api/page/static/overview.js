@@ -13,10 +13,10 @@ const STATES = ["working", "idle", "blocked", "waiting for you"];
 
 /** What to call each repository: its directory, or its whole path where two have the same. */
 function repositoryNames(view) {
-	const roots = new Map([...view.worktrees, ...view.needs_you].map((one) => [one.repository, one.repository.replace(/\/\.git$/, "")]));
+	const roots = new Map([...view.worktrees, ...view.needs_you, ...view.unfinished].map((one) => [one.repository, one.repository.replace(/\/\.git$/, "")]));
 	const last = (root) => root.slice(root.lastIndexOf("/") + 1), all = [...roots.values()].map(last);
 	const isUnique = (root) => all.indexOf(last(root)) === all.lastIndexOf(last(root));
-	return new Map([...roots].map(([repository, root]) => [repository, (isUnique(root) ? last(root) : root) || "Shared with other machines"]));
+	return new Map([...roots].map(([repository, root]) => [repository, (isUnique(root) ? last(root) : root) || "Held for a whole project"]));
 }
 
 function drawNews(one) {

@@ -28,7 +28,7 @@ function drawAgent(agent) {
 	const files = agent.everything ? make("span", { class: "at" }, "everything")
 		: work.files ? file(work.first[0].path, work.files) : agent.files ? file(agent.paths[0], agent.files) : null;
 	const more = [
-		...agent.tasks.map((one) => one.note && make("span", {}, one.note)),
+		...agent.tasks.flatMap((task) => [task.title, task.note]).map((text) => text && make("span", {}, text)),
 		agent.wanted.length && make("b", {}, `${few(agent.wanted)} ${agent.wanted.length === 1 ? "is" : "are"} waiting`),
 		...agent.waits.map((one) => make("b", {}, `waiting for ${one.for}: ${few(one.paths) || "everything"}`)),
 		agent.messages && make("span", {}, `${count(agent.messages, "message")} unread`),
@@ -54,16 +54,19 @@ function drawPlace(place, old) {
 }
 
 function drawRepository(group, old) {
-	const made = old || make("section", { class: "repository" }, make("h2"), make("div"));
+	const made = old || make("section", { class: "repository" }, make("h2"), make("p", { class: "none unfinished" }), make("div"));
 	made.firstChild.textContent = visible(group.name);
+	made.children[1].textContent = group.unfinished || "";
+	made.children[1].hidden = !group.unfinished;
 	fill(made.lastChild, group.places.map((one) => [keyOf(one), one]), drawPlace);
 	return made;
 }
 
 /** The repository in which `web` was typed comes first, then the one with the most urgent worktree. */
 export function drawPlaces(view, names) {
-	const groups = new Map([...ownPlaces(view), ...view.worktrees].map((one) => [one.repository, { name: names.get(one.repository), places: [] }]));
+	const groups = new Map([...ownPlaces(view), ...view.worktrees, ...view.unfinished].map((one) => [one.repository, { name: names.get(one.repository), places: [] }]));
 	for (const place of view.worktrees) groups.get(place.repository).places.push({ ...place, chosen: keyOf(place) === chosen.worktree ? chosen.name : null });
+	for (const line of view.unfinished) groups.get(line.repository).unfinished = line.text;
 	if (groups.size) fill(find("places"), [...groups], drawRepository);
 	else find("places").replaceChildren(make("p", { class: "card nothing" }, "Agents appear here once they edit a file in a guarded repository. To guard one: ", make("code", {}, "synapse-git install")));
 }

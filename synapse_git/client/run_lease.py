@@ -1,0 +1,109 @@
+"""Keep the lease of a `run` alive, notice when it is lost, and release it."""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from synapse_git.base import texts
+from synapse_git.base.errors import Refused, SynapseError
+from synapse_git.client import hub_client
+from synapse_git.client.caller import Caller
+
+_POLL_S = 2.0
+_EXTENSIONS_PER_LEASE = 6
+# The command must have stopped before the team's owner gives its paths to another.
+_MARGIN_S = 6.0
+_RELEASE_TIMEOUT_S = 10.0
+_RETRY_S = 0.5
+
+
+class RunLease:
+    """The claim of one run. ``granted``: the hub's answer. ``is_remote``: another machine has granted it.
+
+    Times are by the wall clock, which goes on while the machine sleeps.
+    """
+
+    def __init__(self, caller: Caller, granted: Mapping[str, Any], *, is_remote: bool) -> None:
+        self._caller = caller
+        self._is_remote = is_remote
+        self._task = {name: granted[name] for name in ("namespace", "task_id", "process")} | {"agent": caller.agent}
+        self._expires_at = self._extend_at = math.inf
+        self._is_taken = False
+        self._released = threading.Event()
+        self._note_expiry(granted, granted["now"], time.time())
+
+    def keep_alive(self) -> None:
+        """Watch and extend the lease in a thread, until `release`."""
+        threading.Thread(target=self._poll, daemon=True).start()
+
+    def loss(self) -> str:
+        """Say why the task is lost, or '' while it is held. This never blocks."""
+        if time.time() > self._expires_at - _MARGIN_S:
+            return "its lease could not be extended in time"
+        return "it was taken away" if self._is_taken else ""
+
+    def release(self, failure: str) -> bool:
+        """End the claim, and tell whether the hub has answered. If not, the hub ends it later, as a failed one.
+
+        ``failure``: why the task is unfinished, which keeps its checkpoint; '' for success. Spec: INV-CR-3
+        """
+        self._released.set()
+        body = self._task | {"force": True, "reason_text": failure} if failure else self._task
+        give_up_at, is_retry = time.monotonic() + _RELEASE_TIMEOUT_S, False
+        while True:
+            try:
+                self._caller.command("/v2/release", body)
+            except SynapseError as error:
+                if error.reason == "NOT_HELD":
+                    if not is_retry:  # otherwise the request without an answer may have released it
+                        self._is_taken = True
+                    return True
+            else:
+                self._expires_at = math.inf
+                return True
+            if failure or time.monotonic() > give_up_at:
+                return False
+            is_retry = True
+            time.sleep(_RETRY_S)
+
+    def _poll(self) -> None:
+        while not self._is_taken and not self._released.wait(_POLL_S):
+            with suppress(SynapseError):  # an outage is no loss while the lease lasts
+                if not self._is_listed() or time.time() > self._extend_at:
+                    self._extend()
+
+    def _is_listed(self) -> bool:
+        """Ask this machine's hub, which writes nothing and asks no owner. Only `_extend` proves a loss."""
+        asked_at = time.time()
+        agent, task = map(texts.percent_encoded, (self._task["agent"], self._task["task_id"]))
+        answer = hub_client.ask_running(self._caller.hub, f"/v2/claims?agent={agent}&task_id={task}")
+        if answer is None:
+            return not self._is_remote  # a stopped hub takes nothing away, so it may stay stopped
+        listing = answer.document
+        for claim in listing["claims"]:
+            if claim.get("process") == self._task["process"] and claim["status"] != "revoked":
+                self._task["namespace"] = claim["namespace"]  # the repository may have joined a team
+                self._note_expiry(claim, listing["now"], asked_at)
+                return True
+        return False
+
+    def _extend(self) -> None:
+        asked_at = time.time()
+        try:
+            claim = self._caller.command("/v2/claim", self._task).document
+        except Refused as refused:
+            if refused.reason == "NOT_HELD" and not self._released.is_set():
+                self._is_taken = True
+            return
+        self._extend_at = math.inf
+        self._note_expiry(claim, claim["now"], asked_at)
+
+    def _note_expiry(self, claim: Mapping[str, Any], hub_now: float, asked_at: float) -> None:
+        left_s = claim["lease_expires_at"] - hub_now
+        self._expires_at = asked_at + left_s
+        self._extend_at = min(self._extend_at, asked_at + left_s / _EXTENSIONS_PER_LEASE)
