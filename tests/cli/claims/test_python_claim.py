@@ -1,0 +1,78 @@
+"""`synapse_git.claim`, in programs of their own."""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import synapse_git
+from synapse_git.client import hub_client
+from tests.cli.waiting_claims import until_queued
+
+DOCS = Path(__file__).parents[3] / "docs"
+LATE_WORKER = """
+import subprocess, pytest, synapse_git
+with pytest.raises(synapse_git.Lost), synapse_git.claim("src", task="job") as late:
+    with pytest.raises(synapse_git.Busy, match="the run around it"), synapse_git.claim("src/a.py"):
+        pass
+    subprocess.run("synapse-git release -t job --force --reason stuck".split(), check=True)
+    with synapse_git.claim("src", task="job") as retry:
+        assert subprocess.run("synapse-git checkpoint --data stale".split(), env=late.env).returncode == 1
+        with pytest.raises(synapse_git.Lost):
+            late.save("stale")
+        assert retry.load() is None
+    print("the retry has finished")
+"""
+STAND_IN = """#!/bin/sh
+for folder in $(echo "${2##*:}" | tr -d ,); do echo $SYNAPSE_TASK >>$folder/done; done
+[ $SYNAPSE_TASK != search ]
+"""
+
+
+def test_the_examples_of_the_reference_run(box, repo):
+    for example in re.findall(r"```python\n(.*?)```", (DOCS / "reference/python.md").read_text(), re.DOTALL):
+        box.done(sys.executable, "-W", "error", "-c", example)
+    assert sorted((repo / "NEWS").read_text().split()) == ["Cheaper", "Faster", "Safer"]
+    assert not hub_client.claims(box.env)
+
+
+def test_the_example_fleet_commits_nothing_of_a_failed_task(box, repo):
+    claude = box.write("stand-in/claude", STAND_IN, cwd=box.home)
+    claude.chmod(0o755)
+    ended = box.run(sys.executable, DOCS / "fleet.py", env={"PATH": f"{claude.parent}:{box.env['PATH']}"})
+    assert ended.code == 1
+    assert box.done("git", "show", "HEAD:src/done", "HEAD:docs/done").split() == ["login", "guide"], ended.text
+    assert "search" in box.done("git", "stash", "list")
+
+
+def test_a_late_worker_cannot_touch_the_next_attempt(box, repo):
+    assert "the retry has finished" in box.done(sys.executable, "-c", LATE_WORKER)
+
+
+def test_a_program_that_is_killed_while_it_waits_leaves_no_process(box, repo):
+    box.done("synapse-git", "claim", "src", agent="ana")
+    line = [sys.executable, "-c", "import synapse_git\nwith synapse_git.claim('src'): pass"]
+    with subprocess.Popen(line, cwd=repo, env=box.env, stderr=subprocess.PIPE) as program:
+        until_queued(box)
+        program.kill()
+        _, said = program.communicate(timeout=30)  # its run has the same pipe
+    assert b"waiting for ana" in said
+
+
+def test_a_missing_or_older_program_is_an_error_with_the_fix(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(sys, "executable", str(tmp_path / "venv/python"))
+    with pytest.raises(synapse_git.Error, match="Install it"), synapse_git.claim("src"):
+        pass
+    older = tmp_path / "synapse-git"
+    older.write_text("""#!/bin/sh\necho '{"detail": "there is no command '"'run'"'."}'; exit 2\n""")
+    older.chmod(0o755)
+    with pytest.raises(synapse_git.Error, match="Upgrade it"), synapse_git.claim("src"):
+        pass
+
+
+def test_importing_the_package_loads_nothing_else():
+    code = "import sys; before = {*sys.modules}; import synapse_git; print(*{*sys.modules} - before)"
+    assert subprocess.check_output([sys.executable, "-c", code], text=True) == "synapse_git\n"
