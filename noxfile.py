@@ -66,6 +66,16 @@ def lowest(session: nox.Session) -> None:
 
 
 @nox.session
+def prereleases(session: nox.Session) -> None:
+    """The suite, or what is named after ``--``, with pre-releases of the dependencies, and uvicorn beyond its bound."""
+    session.install("--pre", "--upgrade", "--upgrade-strategy=eager", "--prefer-binary", "-e", ".[mcp,team]")
+    session.install(*nox.project.dependency_groups(PROJECT, "test"))
+    session.install("--pre", "--upgrade", "uvicorn")
+    session.run("python", "-m", "pip", "freeze")
+    session.run("python", "-m", "pytest", *(session.posargs or ["-n", "2", "--all"]))
+
+
+@nox.session
 def lint(session: nox.Session) -> None:
     """The static checks of CI: ruff, mypy, import-linter, shellcheck and Biome."""
     _prepare(session)

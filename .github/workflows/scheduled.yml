@@ -1,4 +1,4 @@
-# What is too slow for every push: the long fault suites, new simulated days, newer Git versions, the lowest dependencies, and the real coding agents.
+# What is too slow for every push: the long fault suites, new simulated days, newer Git versions, the lowest and the upcoming dependencies, and the real coding agents.
 name: scheduled
 
 on:
@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        session: [faults, days, git-versions, lowest, agents]
+        session: [faults, days, git-versions, lowest, prereleases, agents]
     steps:
       - uses: actions/checkout@v7
         with:
