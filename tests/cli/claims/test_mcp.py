@@ -190,7 +190,8 @@ def test_a_server_acts_as_the_chat_that_calls_it(box, repo):
     with connected(box) as client:
         for tool in client.ask("tools/list")["tools"]:  # Codex asks the user otherwise
             assert not tool["annotations"]["destructiveHint"] and not tool["annotations"]["openWorldHint"]
-            assert all("type" in argument for argument in tool["inputSchema"]["properties"].values())
+            for argument in tool["inputSchema"]["properties"].values():
+                assert all("type" in choice for choice in argument.get("anyOf", [argument]))
         first, second = (SimulatedAgent.started(box, program="codex", route=InstalledHooks) for _ in range(2))
         first.event("UserPromptSubmit", prompt="one")
         second.event("UserPromptSubmit", prompt="two")
