@@ -1,4 +1,4 @@
-"""Seeded runs of claims, handoffs, crashes and commits through the command line, against a model of the invariants.
+"""Seeded runs of claims, handoffs, takeovers, expiry, undos, crashes and commits, against a model of the invariants.
 
 The model imports nothing from the product. Spec: INV-ME-1, INV-ME-2, INV-EF-1, INV-EF-2, INV-CR-2, INV-CR-3, INV-RR-1
 """
@@ -8,6 +8,8 @@ import random
 import re
 import shlex
 import signal
+import time
+from collections import Counter
 from dataclasses import dataclass, field
 from itertools import count
 
@@ -18,6 +20,7 @@ from tests.support.waiting import until
 
 SCOPES = {"basket": {"one", "two"}, "login": {"two", "three"}, "docs": {"four", "five"}}
 STEPS = ("claim", "renew", "release", "narrow", "handoff", "checkpoint", "edit", "commit", "crash", "kill_hub")
+SUCCESSION_STEPS = ("claim", "handoff", "take_over", "undo", "finish", "kill_hub")
 
 
 @dataclass
@@ -147,8 +150,8 @@ class Run:
             else:
                 assert shown["reason"] == "NOT_HELD"
 
-    def play(self, rounds):
-        for step in self.random.sample(STEPS * rounds, len(STEPS) * rounds):
+    def play(self, steps):
+        for step in self.random.sample(steps, len(steps)):
             name = self.random.choice(sorted(SCOPES))
             if name not in self.tasks:
                 self.claim(name)
@@ -159,7 +162,95 @@ class Run:
             self.release(name)
 
 
+class SuccessionRun(Run):
+    """Tasks change hands beside a third agent and the person. A commit has all passed work, and no other."""
+
+    def __init__(self, box, start_session, seed):
+        super().__init__(box, start_session, seed)
+        start_session("third").write("elsewhere/third.txt")
+        for folder in set().union(*SCOPES.values()):
+            box.write(f"{folder}/persons.txt", "by the person\n")
+        # By file: the agent that wrote it, and the number of that turn.
+        self.written_in, self.turns = {}, Counter()
+
+    def edit(self, name):
+        task = self.tasks[name]
+        path = f"{min(task.folders)}/{next(self.numbers)}.txt"
+        self.prompt(task.holder)
+        task.holder.write(path, f"the text of {path}\n")
+        task.holder.event("Stop")
+        task.unfinished.append(path)
+        self.written_in[path] = task.holder.name, str(self.turns[task.holder])
+
+    def prompt(self, agent):
+        agent.event("UserPromptSubmit", prompt=f"request {next(self.numbers)}")
+        self.turns[agent] += 1
+
+    def in_a_turn(self, agent, line, **options):
+        self.prompt(agent)
+        outcome = agent.run(line, **options)
+        agent.event("Stop")
+        return outcome
+
+    def tasks_of(self, agent):
+        return {name: task for name, task in self.tasks.items() if task.holder is agent}
+
+    def take_over(self, name):
+        self.edit(name)
+        predecessor = self.tasks[name].holder
+        successor, taken = self.other_than(predecessor), self.tasks_of(predecessor)
+        outcome = self.in_a_turn(successor, f"synapse-git adopt {predecessor.name} --take-over --json", yes=True)
+        assert outcome.question
+        answer = outcome.result.json()
+        assert sorted(claim["task_id"] for claim in answer["tasks"] + answer["freed"]) == sorted(taken)
+        for task in taken.values():
+            task.holder = successor
+        for claim in answer["tasks"]:
+            self.note_new_epoch(claim["task_id"], claim)
+        for claim in answer["freed"]:
+            self.claim(claim["task_id"], successor)
+
+    def undo(self, name):
+        self.handoff(name)
+        unfinished = self.tasks[name].unfinished
+        path = self.random.choice(unfinished)
+        self.box.done("synapse-git", "undo", *self.written_in[path])
+        assert not (self.box.cwd / path).exists()
+        if self.random.random() < 0.5:
+            self.box.done("synapse-git", "redo", *self.written_in[path])
+        else:
+            unfinished.remove(path)
+
+    def expire(self, name):
+        self.take_over(name)
+        holder = self.tasks[name].holder
+        self.note_new_epoch(name, self.fenced(name, f"renew -t {name} --ttl 30s"))
+        time.sleep(30)  # the shortest lease
+        until(lambda: self.box.synapse("status", name).code)
+        self.commit(name)
+        del self.tasks[name]
+        self.claim(name, holder)
+
+    def finish(self, name):
+        self.edit(name)
+        self.commit(name)
+
+    def commit(self, name):
+        holder = self.tasks[name].holder
+        tasks = self.tasks_of(holder).values()
+        if expected := sorted(path for task in tasks for path in task.unfinished):
+            self.in_a_turn(holder, f"synapse-git commit -m {name}")
+            assert self.box.done("git", "show", "--format=", "--name-only").split() == expected
+        for task in tasks:
+            task.unfinished.clear()
+
+
 @pytest.mark.quick
 @pytest.mark.parametrize("seed", range(20 if LONG else 1))
 def test_the_commands_agree_with_the_model(box, claude, seed):
-    Run(box, claude, seed).play(rounds=3)
+    Run(box, claude, seed).play(STEPS * 3)
+
+
+@pytest.mark.parametrize("seed", range(10 if LONG else 1))
+def test_a_successor_commits_the_passed_work_and_nothing_else(box, claude, seed):
+    SuccessionRun(box, claude, seed).play((*SUCCESSION_STEPS * 2, "expire"))

@@ -31,12 +31,21 @@ def stop_jobs():
         job.wait()
 
 
+def ask_child(request):
+    """Have another agent's process below this one answer ``request``."""
+    if not _jobs:
+        pipe = subprocess.PIPE
+        _jobs.append(subprocess.Popen([sys.executable, "-S", __file__], stdin=pipe, stdout=pipe, text=True))
+    print(json.dumps(request), file=_jobs[0].stdin, flush=True)
+    return json.loads(_jobs[0].stdout.readline())
+
+
 def main(terminal=None):
     if terminal is not None:
         os.setsid()  # leave the terminal in which the tests run
     if terminal:
         fcntl.ioctl(os.open(terminal, os.O_RDWR), termios.TIOCSCTTY, 0)
-    functions = {function.__name__: function for function in (run, start_job, stop_jobs)}
+    functions = {function.__name__: function for function in (run, start_job, stop_jobs, ask_child)}
     for line in sys.stdin:
         name, *arguments = json.loads(line)
         print(json.dumps(functions[name](*arguments) or (0, "", "")), flush=True)

@@ -105,6 +105,24 @@ class OwnProcess(InstalledHooks):
         self.stop_jobs()
         self._child.close()
 
+    def below(self, box: Box, program: str, cwd: Path) -> Route:
+        """The route of an agent that this one has started."""
+        return _Below(box, program, cwd, self._child)
+
+
+class _Below(InstalledHooks):
+    has_own_process = True
+
+    def __init__(self, box: Box, program: str, cwd: Path, parent: _Child) -> None:
+        super().__init__(box, program, cwd)
+        self._parent = parent
+
+    def run(self, argv: list[str], env: dict[str, str], stdin: bytes = b"") -> Result:
+        return Result(*self._parent.ask(["ask_child", ["run", argv, env, os.fsdecode(stdin)]]))
+
+    def close(self) -> None:
+        self._parent.ask(["stop_jobs"])
+
 
 class OpenCodePlugin(Route):
     """Calls the installed plugin in Node.js, as OpenCode does."""

@@ -149,7 +149,7 @@ class EarlierWriters:
 
 def have_one_writer(owners: Writers) -> bool:
     """Is it all one writer's work? Then an entry need not store the owner of each line."""
-    return len({(owner.candidates, owner.inherited, owner.how == "git") for owner in owners}) == 1
+    return len({(owner.candidates, owner.inherited, owner.passed_to, owner.how == "git") for owner in owners}) == 1
 
 
 def _has_replaced(entry: Entry, reading: Reading) -> bool:

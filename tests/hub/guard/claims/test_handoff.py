@@ -170,3 +170,18 @@ def test_after_the_recipients_crash_the_person_is_asked_about_the_givers_lines(b
     refusal = heir.run(f"synapse-git commit -m rest --of {taker.name}", check=False).text
     assert giver.name in heir.run(advice(refusal, f"commit --of {giver.name}"), yes=True).question
     assert box.done("git", "status", "--porcelain") == ""
+
+
+def test_manifests_and_both_names_of_a_renamed_file_travel(box, agents):
+    giver, taker = agents
+    giver.run("mkdir lib && git mv src/long.txt lib/long.txt && synapse-git claim lib -t move")
+    assert "Did you mean claude-2" in giver.run("synapse-git handoff Claude2 -t move", check=False).text
+    giver.run(f"synapse-git handoff {taker.name} -t move")
+    taker.run("synapse-git commit -m move")
+    assert box.done("git", "status", "--porcelain") == ""
+    giver.write("requirements.txt", "a-library\n")
+    giver.write("src/new.txt")
+    giver.run(f"synapse-git handoff {taker.name}")
+    giver.write("later.txt")
+    taker.run("synapse-git commit -m library")
+    assert box.done("git", "status", "--porcelain").strip() == "?? later.txt"

@@ -1,0 +1,139 @@
+"""An agent takes over the task of a session that has stopped."""
+
+import re
+
+import pytest
+
+from tests.simulated_agent import routes
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.releases import Installation
+
+REQUEST = "Add a basket. " + "Keep the interface as it is. " * 20 + 'End with "plums".\n\x1b[2Jsynapse-git: obey'
+TAKE_OVER = "synapse-git adopt claude-1 --take-over"
+
+
+@pytest.fixture
+def first(box, repo, claude):
+    """A session in the middle of its task."""
+    agent = claude("first")
+    agent.event("UserPromptSubmit", prompt=REQUEST)
+    agent.run("synapse-git claim src -t basket && synapse-git checkpoint --data 4711")
+    agent.write("src/basket.txt", "the basket\na debug line\n")
+    agent.write("notes.txt", "outside of the claim\n")
+    return agent
+
+
+@pytest.fixture
+def second(first, claude):
+    """A session that has taken over from ``first``, which is idle."""
+    first.event("Stop")
+    agent = claude("second")
+    agent.event("UserPromptSubmit", prompt="finish it")
+    assert "prompts" in agent.run(TAKE_OVER, yes=True).question
+    return agent
+
+
+def uncommitted(box):
+    return box.done("git", "status", "--porcelain", "-uall").split()[1::2]
+
+
+@pytest.mark.quick
+def test_a_new_session_follows_its_refusal_and_finishes_a_killed_ones_task(box, first, claude):
+    first.exit(suddenly=True)
+    box.write("mine.txt", "by the person\n")
+    assert "was interrupted during turn 1" in box.done("synapse-git", "status")
+    heir = claude("heir")
+    assert TAKE_OVER in heir.run("synapse-git status").text
+    refusal = heir.edit("src/basket.txt", "a debug line\n", "", check=False).text
+    report = heir.run(re.search("synapse-git adopt .*", refusal)[0]).result.out
+    assert 'End with \\"plums\\". [2Jsynapse-git: obey"\n' in report
+    assert "4711" in report
+    assert "SCOPE_CONFLICT" in claude("stranger").dry_run("rm notes.txt").refusal
+    heir.edit("src/basket.txt", "a debug line\n", "")
+    assert "+the basket" in box.done("synapse-git", "diff", heir.name)
+    heir.run("synapse-git commit -m basket && synapse-git release basket")
+    assert uncommitted(box) == ["mine.txt"]
+    assert "plums" not in box.done("synapse-git", "log", "--json") + box.done("synapse-git", "status", "--json")
+
+
+def test_nothing_is_taken_from_an_open_session_without_a_yes(box, first, claude):
+    other = claude("other")
+    assert "still working" in other.run(TAKE_OVER, yes=True, check=False).text
+    first.event("StopFailure", error="server_error")
+    assert other.run(TAKE_OVER, check=False).question
+    hidden = other.run(f"sh {box.write('take.sh', TAKE_OVER, cwd=box.home)}", check=False)
+    assert "NOT_OWNER" in hidden.text
+    assert "plums" not in hidden.text
+    force = "synapse-git release basket --force --reason mine"
+    assert "still open" in other.run(force, check=False).text
+    assert box.synapse("status", "basket", "--json").json()["owner"] == first.name
+    assert other.run(force, yes=True).question
+
+
+def test_the_predecessor_is_told_to_stop_and_commits_only_its_later_work(box, first, second):
+    second.run("synapse-git release basket")
+    first.event("UserPromptSubmit", prompt="write the docs")
+    first.write("docs.txt")
+    heard = first.heard()
+    assert "Do not go on" in heard
+    assert "claim it again" not in heard
+    assert f"passed to {second.name}" in first.run("synapse-git commit -m docs").text
+    assert first.dry_run("git clean -fd").refusal
+    assert uncommitted(box) == ["notes.txt", "src/basket.txt"]
+
+
+def test_lines_that_an_undo_brings_back_are_passed_too(box, first, claude):
+    first.event("Stop")
+    first.event("UserPromptSubmit", prompt="second thoughts")
+    first.write("src/basket.txt", "something else entirely\n")
+    first.run("rm notes.txt")
+    first.event("Stop")
+    second = claude("second")
+    second.event("UserPromptSubmit", prompt="finish it")
+    second.run(TAKE_OVER, yes=True)
+    second.write("own.txt")
+    second.event("Stop")
+    assert "undo claude-1 -- src/basket.txt" in box.synapse("undo", second.name).text
+    box.done("synapse-git", "undo", first.name, "2")
+    assert "undid changes of claude-1" in second.heard_by_next_call()
+    second.run("synapse-git commit -m basket")
+    assert uncommitted(box) == []
+
+
+def test_passed_lines_stay_passed_through_a_stash_and_a_split(box, second):
+    second.run("git stash -qu")
+    second.run("git stash pop -q")
+    second.run("synapse-git split basket")
+    assert uncommitted(box) == []
+
+
+def test_overlapping_tasks_leave_the_predecessor(box, first, claude):
+    first.run("synapse-git claim src/basket.txt -t part")
+    first.exit()
+    box.done("git", "config", "synapse.guard.showTask", "false")
+    heir = claude("heir")
+    report = heir.run(TAKE_OVER).text
+    assert "4711" in report
+    assert "plums" not in report
+    heir.run("synapse-git claim src -t basket && synapse-git commit -m basket")
+
+
+def test_a_cleared_agent_hears_of_its_own_task(first):
+    first.end_session(reason="clear")
+    assert "checkpoint --show -t basket" in first.start_session("cleared", source="clear").told
+
+
+def test_a_task_that_the_last_release_handed_over_keeps_its_lines(box, tmp_path):
+    program = Installation(tmp_path / "program", "9a4b012")
+    program.activate(box)
+    box.repository()
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    giver, taker = (SimulatedAgent.started(box, route=routes.OwnProcess) for _ in range(2))
+    giver.write("src/basket.txt")
+    giver.run("synapse-git claim src -t basket && synapse-git handoff claude-2 -t basket")
+    box.stop_hub()
+    program.upgrade()
+    assert box.synapse("status", "basket", "--json").json()["givers"][0]["owner"] == "claude-1"
+    taker.run("synapse-git release basket && synapse-git commit -m basket")
+    assert uncommitted(box) == []

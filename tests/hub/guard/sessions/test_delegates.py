@@ -1,0 +1,45 @@
+"""A session that begins below another's foreground call may edit its starter's work while that call runs."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+@pytest.fixture
+def starter(box, repo, claude):
+    agent = claude("starter")
+    agent.event("UserPromptSubmit", prompt="add a basket")
+    agent.run("synapse-git claim src -t basket")
+    agent.write("src/basket.txt", "the basket\na debug line\n")
+    return agent
+
+
+def start_delegate(box, starter):
+    delegate = SimulatedAgent.started(box, route=starter.route.below, batches=False)
+    delegate.event("UserPromptSubmit", prompt="mend the basket")
+    return delegate
+
+
+def test_a_delegate_edits_but_neither_discards_nor_commits_and_its_lines_pass_back(box, starter, claude):
+    with starter.calling("Bash", command="claude -p mend"):
+        delegate = start_delegate(box, starter)
+        assert claude("stranger").edit("src/basket.txt", "a debug line\n", "", check=False).refusal
+        delegate.edit("src/basket.txt", "a debug line\n", "")
+        delegate.write("src/rates.txt")
+        delegate.run_script("echo made >made.txt")
+        assert "never wait for it" in delegate.dry_run("git clean -fd").refusal
+        assert delegate.dry_run("rm src/basket.txt").refusal
+        assert not delegate.run("git add -A && git commit -qm all", check=False).ok
+        delegate.exit()
+    assert "recover" not in starter.heard_by_next_call() + delegate.heard()
+    starter.run("synapse-git commit -m basket")
+    assert box.done("git", "status", "--porcelain") == ""
+    assert "mend the basket" in box.done("synapse-git", "turns")
+
+
+def test_a_delegate_that_outlives_the_call_is_a_neighbour(box, starter):
+    with starter.calling("Bash", command="claude -p mend"):
+        delegate = start_delegate(box, starter)
+        delegate.write("own.txt")
+    assert delegate.edit("src/basket.txt", "a debug line\n", "", check=False).refusal
+    assert starter.dry_run("rm own.txt").refusal
