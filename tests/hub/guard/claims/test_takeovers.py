@@ -126,7 +126,7 @@ def test_a_cleared_agent_hears_of_its_own_task(first):
 def test_a_task_that_the_last_release_handed_over_keeps_its_lines(box, tmp_path):
     program = Installation(tmp_path / "program", "9a4b012")
     program.activate(box)
-    box.repository()
+    box.cwd = box.init()
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")
     giver, taker = (SimulatedAgent.started(box, route=routes.OwnProcess) for _ in range(2))
