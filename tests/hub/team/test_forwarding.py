@@ -365,6 +365,25 @@ def test_what_was_acknowledged_last_stands_whatever_lay_in_a_stalled_owner(team:
     asyncio.run(play())
 
 
+def test_a_waiting_claim_that_was_overtaken_is_sent_again(team: Pair) -> None:
+    """The holder's release of the task is sent after the waiter's claim, and reaches the owner before it."""
+    deliver = team.way.deliver
+
+    async def after_the_release(claim):
+        team.way.deliver = deliver
+        released = await team.b.ask("/v2/release", {"task_id": "t1", "agent": "ben", "namespace": NAMESPACE})
+        assert released.status_code == 200
+        return await deliver(claim)
+
+    async def play() -> None:
+        await team.b.claim("t1", "src")
+        team.way.deliver = after_the_release
+        assert "epoch" in await team.b.claim("t1", "src", agent="cem", wait_s=30)
+        assert held(team) == {"b/cem": ["src"]}
+
+    asyncio.run(play())
+
+
 def test_the_order_of_requests_is_known_for_as_long_as_they_can_arrive() -> None:
     """Each hub and task for itself; the same one twice is a copy, which its key tells."""
     order = RequestOrder()
