@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.verdict import Question
 from synapse_hub.service.services import PersonsConsent, Services
-from synapse_hub.service.verdicts import Judgement, Trial
+from synapse_hub.service.verdicts import Caller, Judgement, QueryTrial
 from synapse_hub.writer import Answered
 
 
@@ -17,7 +17,7 @@ async def query_with_consent(
     """A refusal has ``questions`` if a yes to those is all that the agent lacks. Raises: Rejected."""
 
     async def judge(outranks: Callable[[str], bool] | None) -> Judgement:
-        trial = Trial(services, query, principal=principal, query=True, outranks=outranks)
+        trial = QueryTrial(services, query, Caller(principal, outranks=outranks))
         trial.judge(paths)
         return await trial.finish()
 

@@ -22,7 +22,7 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
-from synapse_hub.service.verdicts import Trial
+from synapse_hub.service.verdicts import Caller, QueryTrial
 
 
 class MoveNotices:
@@ -75,7 +75,7 @@ class MoveNotices:
             # Each worker's update of its worktree moves files that others have claimed in all worktrees.
             return action is Action.REF and holder not in present
 
-        trial = Trial(self._services, question, principal=of_user(os.geteuid()), outranks=is_unaffected)
+        trial = QueryTrial(self._services, question, Caller(of_user(os.geteuid()), outranks=is_unaffected))
         trial.judge(sorted(paths))
         if trial.verdict.refused:
             self._services.hub.transact(RecordEvent(trial.verdict.evidence(moved=True)))
