@@ -9,8 +9,8 @@ import sqlite3
 import tempfile
 import time
 import uuid
-from collections.abc import Iterator, Sequence
-from contextlib import closing, suppress
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
 from typing import Any
 
 import msgspec
@@ -142,8 +142,10 @@ def _against(found: Intact, mark: Mark | None) -> str:
     return f"{what} lost: what was claimed, released, said or noted in them is forgotten"
 
 
-def export(directory: str, target: str) -> dict[str, Any]:
-    """Write a copy of the journal to the file ``target``, also while a hub runs.
+def export(directory: str, target: str, attached: Mapping[str, bytes] | None = None) -> dict[str, Any]:
+    """Write a copy of the journal to the private file ``target``, also while a hub runs.
+
+    ``attached``: other files to store in it, by name.
 
     Raises:
         ArchiveError: ``target`` exists or cannot be written, or the journal is damaged or of a newer format.
@@ -165,6 +167,8 @@ def export(directory: str, target: str) -> dict[str, Any]:
             said = Mark(mark.hub_id, mark.incarnation, found.state.seq, found.state.epoch, found.head.hex())
             copy.execute("CREATE TABLE exported (mark TEXT NOT NULL)")
             copy.execute("INSERT INTO exported VALUES (?)", (msgspec.json.encode(said).decode(),))
+            if attached:
+                _attach(copy, attached)
         sync_file(draft)
         with open(draft, "rb") as file:
             digest = hashlib.file_digest(file, "sha256").hexdigest()
@@ -176,6 +180,31 @@ def export(directory: str, target: str) -> dict[str, Any]:
     finally:
         _remove(draft)
     return {"file": target, "events": found.state.seq, "sha256": digest}
+
+
+def _attach(copy: sqlite3.Connection, attached: Mapping[str, bytes]) -> None:
+    copy.execute("CREATE TABLE attachments (name TEXT PRIMARY KEY, body BLOB NOT NULL, sha256 BLOB NOT NULL)")
+    for name, body in attached.items():
+        copy.execute("INSERT INTO attachments VALUES (?, ?, ?)", (name, body, hashlib.sha256(body).digest()))
+
+
+def attachments(source: str) -> dict[str, bytes]:
+    """The files that `export` stored in ``source``, by name. Raises: ArchiveError."""
+    with _source_errors(source):
+        if json_lines_export.is_one(source):
+            return {}
+        with closing(open_reader(source)) as connection:
+            if not _has_table(connection, "attachments"):
+                return {}
+            rows = connection.execute("SELECT name, CAST(body AS BLOB), sha256 FROM attachments").fetchall()
+    for name, body, digest in rows:
+        if hashlib.sha256(body).digest() != digest:
+            raise ArchiveError(f"{name} in {source} is damaged; not importing it")
+    return {name: body for name, body, _ in rows}
+
+
+def _has_table(connection: sqlite3.Connection, name: str) -> bool:
+    return connection.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (name,)).fetchone() is not None
 
 
 def _remove(path: str) -> None:
@@ -209,7 +238,7 @@ def restart(directory: str, source: str) -> dict[str, Any]:
     # A hub that has granted nothing yet takes the id of the imported one.
     same = mark if mark and (mark.epoch or not theirs) else theirs
     known_id = same.hub_id if same else _kept_id(directory)
-    row = _first_row(found, [one for one in (mark, theirs) if one], os.path.basename(source))
+    row = _first_row(found, mark, theirs, os.path.basename(source))
     _build(path + ".fresh", found, row)
     kept = _keep(directory)
     # Write the mark first. After a crash here the old journal is behind its mark, so the hub refuses it.
@@ -228,6 +257,7 @@ def restart(directory: str, source: str) -> dict[str, Any]:
         "kept": kept,
         "detail": "; ".join(filter(None, said)),
         "same_hub": bool(known_id),
+        "teams": sorted(found.state.team.governed),
     }
 
 
@@ -240,23 +270,29 @@ def _readable(path: str) -> Intact:
         return Intact(None, [], State(), GENESIS, f"{path} cannot be read: {error}")
 
 
-def _first_row(found: Intact, known: Sequence[Mark], source: str) -> Record:
+def _first_row(found: Intact, ours: Mark | None, exported: Mark | None, source: str) -> Record:
     """The new incarnation's first row. Its numbers jump far ahead, past any in lost events. Spec: INV-EF-1."""
+    known = [mark for mark in (ours, exported) if mark]
+    least = 0
+    if exported and (ours is None or ours.hub_id != exported.hub_id):
+        # Nothing here says how far that hub got, or an earlier restore of this export. No hub issues a number
+        # each microsecond, so the time is above them all. It stays below 2**53, which JSON readers need.
+        least = time.time_ns() // 1000
     incarnation = max([1, *(one.incarnation for one in known), *(row.incarnation for row in found.rows[-1:])]) + 1
     started = IncarnationStarted(
         at=max(time.time(), found.state.last_at),
         incarnation=incarnation,
-        epoch=max([found.state.epoch, *(one.epoch for one in known)]) + _PASSED_OVER,
-        first_seq=max([found.state.seq, *(one.seq for one in known)]) + _PASSED_OVER,
+        epoch=max([least, found.state.epoch, *(one.epoch for one in known)]) + _PASSED_OVER,
+        first_seq=max([least, found.state.seq, *(one.seq for one in known)]) + _PASSED_OVER,
         source=source or "what was intact",
     )
     return seal(started, started.first_seq, incarnation, "import", found.head)
 
 
 def _read_source(source: str) -> tuple[Intact, Mark | None]:
-    """Read the journal in ``source``, and its mark if it is an export. Raises: ArchiveError, NewerFormat."""
+    """Read the journal in ``source``, and its mark if it is an export. Raises: ArchiveError."""
     mark: Mark | None
-    try:
+    with _source_errors(source):
         if json_lines_export.is_one(source):
             mark, base, rows = json_lines_export.read(source)
             found = follow(base, iter(rows))
@@ -264,21 +300,27 @@ def _read_source(source: str) -> tuple[Intact, Mark | None]:
             check_format(source)
             with closing(open_reader(source)) as connection:
                 found, mark = salvage(connection), _exported(connection)
-    except NewerFormat:
-        raise
-    except OSError as error:
-        raise ArchiveError(f"cannot read {source}: {error.strerror}") from error
-    except (StoreError, ValueError, *SQLITE_ERRORS, msgspec.MsgspecError) as error:
-        raise ArchiveError(f"{source} cannot be read as a journal: {error}") from error
     whole = not found.damage and (not mark or (found.state.epoch, found.head.hex()) == (mark.epoch, mark.head))
     if not whole and (mark or not found.state.seq):
         raise ArchiveError(f"{source} is no journal, or was altered or cut short; not importing it")
     return found, mark
 
 
+@contextmanager
+def _source_errors(source: str) -> Iterator[None]:
+    try:
+        yield
+    except NewerFormat as error:
+        raise ArchiveError(str(error)) from error
+    except OSError as error:
+        raise ArchiveError(f"cannot read {source}: {error.strerror}") from error
+    except (StoreError, ValueError, *SQLITE_ERRORS, msgspec.MsgspecError) as error:
+        raise ArchiveError(f"{source} cannot be read as a journal: {error}") from error
+
+
 def _exported(connection: sqlite3.Connection) -> Mark | None:
     """The mark that is stored in an export; None for any other journal."""
-    if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'exported'").fetchone():
+    if not _has_table(connection, "exported"):
         return None
     return msgspec.json.decode(connection.execute("SELECT mark FROM exported").fetchone()[0], type=Mark)
 

@@ -1,0 +1,137 @@
+"""Export and import a hub: its journal, and on request its key and ``hub.toml``, by which its team knows it."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from msgspec.structs import replace
+
+from synapse_git.base import files, texts
+from synapse_hub import hub_config
+from synapse_hub.hub_config import HubFile, HubFileBroken
+from synapse_hub.journal import export_and_repair
+from synapse_hub.journal.export_and_repair import ArchiveError
+from synapse_hub.journal.sqlite_store import StoreError, sync_file
+
+_KEY = "identity.pem"
+# In the order of a restore: hub.toml comes last, since a hub that has a team but no key makes a new one.
+# Invitations are left out, or a restore would revive those that were revoked or used up.
+_FILES = ("token", _KEY, "certificate.pem", hub_config.NAME)
+_IN_A_FILE = "file"
+
+HasJournal = Callable[[str], bool]
+"""Does the database at this URL have any event? Raises: StoreError, ValueError."""
+
+
+def export(directory: str, target: str, *, with_key: bool) -> dict[str, Any]:
+    """Write a backup to the new file ``target``, also while the hub runs. Raises: ArchiveError, HubFileBroken."""
+    if not with_key:
+        lacks = [name for name in (_KEY, hub_config.NAME) if Path(directory, name).exists()]
+        return export_and_repair.export(directory, target) | {"with_key": False, "lacks": lacks}
+    hub_config.read(directory)  # a backup of a broken file would restore no team
+    saved = _read_files(directory)
+    return export_and_repair.export(directory, target, saved) | {"with_key": _KEY in saved, "lacks": []}
+
+
+def restore(directory: str, source: str, journal: str, has_journal: HasJournal) -> dict[str, Any]:
+    """Import ``source`` as `export_and_repair.restart` does, and the key and settings if it has them.
+
+    ``journal``: a database's URL or ``file``, in place of the backup's setting; '' keeps that. The caller holds the
+    hub's lock. An interrupted restore can be repeated.
+
+    Raises:
+        ArchiveError: nothing was changed.
+    """
+    saved = export_and_repair.attachments(source) if source else {}
+    if hub_config.NAME in saved:
+        saved = _files_to_restore(directory, saved, journal, has_journal)
+    elif journal:
+        raise ArchiveError("--journal needs a backup of a team, as from: synapse-git hub export FILE --with-key")
+
+    done = export_and_repair.restart(directory, source)
+    for name in _FILES:
+        if name in saved:
+            with suppress(FileNotFoundError):
+                shutil.copyfile(os.path.join(directory, name), os.path.join(done["kept"], name))
+            files.write(os.path.join(directory, name), saved[name], 0o600)
+    sync_file(directory)
+
+    settings = _present_settings(directory)
+    missing = [name for name in done.pop("teams") if name not in settings.namespaces]
+    team = None
+    if hub_config.NAME in saved and settings.id:
+        team = {"id": settings.id, "listen": str(settings.listen or ""), "peers": sorted(settings.peers)}
+    return done | {"team": team, "missing_teams": missing}
+
+
+def _files_to_restore(
+    directory: str, saved: Mapping[str, bytes], journal: str, has_journal: HasJournal
+) -> dict[str, bytes]:
+    """Check that the backup's team may come back here, and return the files to write. Raises: ArchiveError."""
+    present, contents = _present_settings(directory), _read_files(directory)
+    # A hub that still has its team knows of later joins and removals.
+    is_intact = bool(present.namespaces) and contents.get(_KEY) == saved.get(_KEY)
+    if is_intact and not journal:
+        return {}
+    if not is_intact:
+        contents = dict(saved)
+    try:
+        settings = hub_config.parse(contents[hub_config.NAME].decode("utf-8-sig"))
+    except ValueError as error:
+        raise ArchiveError(f"the backup's hub.toml cannot be used: {error}") from error
+    _check_no_team_is_lost(present, settings)
+    if journal:
+        settings = replace(settings, journal="" if journal == _IN_A_FILE else journal)
+        contents[hub_config.NAME] = hub_config.render(settings).encode()
+    if settings.journal:
+        _check_database_is_empty(settings, has_journal)
+    return contents
+
+
+def _check_no_team_is_lost(present: HubFile, restored: HubFile) -> None:
+    for name in present.namespaces:
+        if present.id != restored.id or name not in restored.namespaces:
+            raise ArchiveError(
+                f"this machine is in the team {name} as {present.id}, and the backup would replace its key. "
+                "Nothing was changed. Restore it under another account, or first leave that team: "
+                f"synapse-git team leave {texts.shell_operand(name)}"
+            )
+
+
+def _check_database_is_empty(settings: HubFile, has_journal: HasJournal) -> None:
+    """An imported journal replaces the database's at the next start, and that one may be newer."""
+    try:
+        is_in_use = has_journal(settings.journal)
+    except (StoreError, ValueError) as error:
+        raise ArchiveError(
+            f"the journal cannot be restored to PostgreSQL: {error}. Nothing was changed. Create the database, "
+            f"name another with --journal URL, or do without one: --journal {_IN_A_FILE}"
+        ) from error
+    if is_in_use:
+        listen = texts.shell(str(settings.listen or "HOST:PORT"))
+        raise ArchiveError(
+            "the database still has a journal, which may be newer than the backup. Nothing was changed. To go back "
+            "to the backup, stop all its hubs and name an empty database with --journal URL. To go on from the "
+            f"database: synapse-git team standby --listen {listen} --journal {texts.shell(settings.journal)}"
+        )
+
+
+def _read_files(directory: str) -> dict[str, bytes]:
+    contents = {}
+    for name in _FILES:
+        with suppress(FileNotFoundError):
+            contents[name] = Path(directory, name).read_bytes()
+    return contents
+
+
+def _present_settings(directory: str) -> HubFile:
+    """The settings in ``directory``; empty if ``hub.toml`` is missing or broken."""
+    try:
+        return hub_config.read(directory) or HubFile()
+    except HubFileBroken:
+        return HubFile()
