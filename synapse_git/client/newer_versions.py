@@ -1,0 +1,79 @@
+"""Tell whoever claims a file that a colleague's branch has changed it, as the team's outlines show."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import SynapseError
+from synapse_git.client import hub_client
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+
+_SHOWN_BRANCHES = 3
+# How far back HEAD is searched for a colleague's commits.
+_RECENT_COMMITS = 1000
+
+# An item of ``GET /v2/outlines/changes``.
+_Branch = Mapping[str, Any]
+
+
+def notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[str]:
+    """One note for each branch of another machine with changes in ``claimed`` that this checkout lacks.
+
+    No paths mean the whole worktree. This never raises, since the claim is granted already.
+    """
+    try:
+        newer = _newer_branches(env, here.outer, claimed or [repo_paths.ROOT])
+    except SynapseError as error:
+        return [f"other machines were not checked for newer versions: {error}"]
+    found = [_note(branch, paths) for branch, paths in newer[:_SHOWN_BRANCHES]]
+    if len(newer) > _SHOWN_BRANCHES:
+        found.append(f"in all, {len(newer)} branches have newer versions. See: synapse-git status --all-hosts")
+    return found
+
+
+def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[tuple[_Branch, list[str]]]:
+    project = here.project()
+    if project is None:
+        return []
+    under = posixpath.commonpath(claimed)
+    if not under.isprintable():  # a query cannot carry a name that is not UTF-8
+        under = ""
+    reply = hub_client.query(env, "/v2/outlines/changes", namespace=project.namespace, under=under)
+    branches = reply.document["branches"]
+    if not branches:
+        return []
+    listed = git.output(here.root, "rev-list", f"--max-count={_RECENT_COMMITS}", "--ignore-missing", "HEAD", "--")
+    own_commits, scope = set(listed.split()), set(claimed)
+    newer = []
+    for branch in branches:
+        paths = _unmerged_paths(branch, own_commits)
+        paths = [path for path in paths if scope.intersection(repo_paths.upwards(here.spell(path)))]
+        if paths:
+            newer.append((branch, paths))
+    return newer
+
+
+def _unmerged_paths(branch: _Branch, own_commits: Collection[str]) -> list[str]:
+    """The paths that a branch has changed after the last commit that it shares with this checkout."""
+    shared = next((commit for commit in branch["commits"] if commit in own_commits), None)
+    if shared in branch["since"]:
+        changed = branch["since"][shared]
+    elif shared and shared == branch["commits"][0]:
+        changed = []  # all its commits are here, and the outline does not say what is uncommitted
+    else:
+        changed = branch["paths"]
+    return [repo_paths.from_wire(path) for path in changed]
+
+
+def _note(branch: _Branch, paths: Sequence[str]) -> str:
+    machine, name = branch["machine"], texts.said(branch["branch"])
+    place = f"branch {name}" if name else "a detached HEAD"
+    shown = texts.few([repo_paths.show(path) for path in paths])
+    return (
+        f"{place} on {texts.said(machine)} has a newer version of {shown}. Fetch and merge it before you edit, "
+        f"or ask for it: synapse-git send --to {texts.shell(machine)} TEXT"
+    )
