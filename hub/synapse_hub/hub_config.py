@@ -232,8 +232,8 @@ def _value(value: object) -> str:
     return msgspec.json.encode(value).decode()
 
 
-def write(directory: str, file: HubFile) -> None:
-    """Put it in place, whole or not at all. A file with comments is kept as ``hub.toml.before``.
+def write(directory: str, file: HubFile, *, keeps_old: bool = False) -> None:
+    """Replace the file atomically. The old one is kept as ``hub.toml.before`` if it has comments, or ``keeps_old``.
 
     Raises:
         OSError: the directory cannot be written.
@@ -242,6 +242,6 @@ def write(directory: str, file: HubFile) -> None:
     path = os.path.join(directory, NAME)
     with suppress(FileNotFoundError, UnicodeDecodeError, tomllib.TOMLDecodeError):
         _check_format(tomllib.loads(_text(path)).get("format", 1))
-    if os.path.exists(path) and b"#" in files.read(path, 1 << 20):
+    if os.path.exists(path) and (keeps_old or b"#" in files.read(path, 1 << 20)):
         shutil.copyfile(path, path + ".before")
     files.write(path, render(file).encode(), 0o600)

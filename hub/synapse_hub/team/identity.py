@@ -20,6 +20,7 @@ from synapse_git.base import files, texts
 
 KEY_FILE = "identity.pem"
 CERTIFICATE_FILE = "certificate.pem"
+COMMON_NAME = "synapse hub"
 # Peers trust this one certificate, so no clock has to decide about it.
 _FROM, _UNTIL = datetime(2000, 1, 1, tzinfo=UTC), datetime(2200, 1, 1, tzinfo=UTC)
 
@@ -76,7 +77,7 @@ def public_key(text: str) -> Ed25519PublicKey:
 
 
 def _certificate(key: Ed25519PrivateKey) -> x509.Certificate:
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "synapse hub")])
+    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, COMMON_NAME)])
     builder = x509.CertificateBuilder(
         issuer_name=name,
         subject_name=name,

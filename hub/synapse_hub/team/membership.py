@@ -81,6 +81,18 @@ def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> 
     return Ownership("ungoverned", refusal=refusal)
 
 
+def _log_member_changes(before: HubFile, after: HubFile) -> None:
+    """Log who has joined or left the teams that this hub owned, whether by a command or an edit of ``hub.toml``."""
+    for name, old in before.namespaces.items():
+        new = after.namespaces.get(name, Namespace(old.owner))
+        if old.owner != before.id or new.owner != old.owner:
+            continue  # another hub's team, or a transfer, which keeps the members
+        for member in sorted(set(new.members) - {*old.members, after.id}):
+            log.info("%s joined %s with the key %s", member, name, after.peers[member].key)
+        for member in sorted(set(old.members) - set(new.members)):
+            log.info("%s is no longer a member of %s", member, name)
+
+
 class Membership:
     """This hub's team settings, its identity, and the clients for its peers.
 
@@ -100,6 +112,8 @@ class Membership:
         self._identity: Identity | None = None
         self._keys: tuple[HubFile, dict[str, Ed25519PublicKey]] | None = None
         self.file: HubFile | None = None
+        # The file as `load` last read it, before `caught_up`.
+        self._as_read: HubFile | None = None
         # What is wrong with the file.
         self.problem = ""
         # Why listeners that the file names are not open, by their names there.
@@ -121,14 +135,16 @@ class Membership:
         """Read the file, and write down what it says for the journal and for clients."""
         if not self._directory:
             return
-        id_before = self.id
+        before = self.settings
         try:
-            file = hub_config.read(self._directory)
+            file = self._as_read = hub_config.read(self._directory)
             self.file, self.problem = file and self.caught_up(file), ""
         except hub_config.HubFileBroken as error:
             log.error("%s", error)
             self.file, self.problem = None, str(error)
-        if self.id != id_before:
+        if self.file:
+            _log_member_changes(before, self.file)
+        if self.id != before.id:
             self._clients = {}  # they sign with the name
         if self.peers_at_start is None:
             self.peers_at_start = frozenset(self.peers)
@@ -201,6 +217,17 @@ class Membership:
         if self._directory:
             hub_config.read(self._directory)
 
+    def unread_change(self) -> str:
+        """Say how ``hub.toml`` differs from what this hub has read; '' if it does not. Reads the disk."""
+        if not self._directory or self.problem:
+            return ""
+        try:
+            if hub_config.read(self._directory) == self._as_read:
+                return ""
+        except hub_config.HubFileBroken as error:
+            return f"the hub's next start will fail to read {error}"
+        return f"{self._directory}/{hub_config.NAME} has changed since the hub read it, so the change is not in effect"
+
     def change(self, file: HubFile) -> None:
         """Write the file anew and go by it. Raises: HubFileBroken, OSError, StoreError."""
         with self.owners.lock if self.owners else nullcontext():
@@ -209,7 +236,10 @@ class Membership:
                 self.load_identity()  # which the others need as well
                 self.owners.announce(file)
                 self.owners.tell(file)
-            hub_config.write(self._directory, file)
+            is_edited = bool(self.unread_change())
+            if is_edited:
+                log.warning("hub.toml is rewritten without an edit that the hub had not read. See hub.toml.before")
+            hub_config.write(self._directory, file, keeps_old=is_edited)
         self.load()
 
     async def hear_urls(self, name: str, urls: Collection[str]) -> None:
