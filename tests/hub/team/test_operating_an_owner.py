@@ -86,6 +86,7 @@ def test_an_owner_with_three_members_is_destroyed_and_restored(box, tmp_path, re
 
 
 def go_on_from_the_database(server, member):
+    assert "is invalid" in server.synapse("hub", "import", "owner.db", "--journal", "postgresql:///x?typo=1").err
     refused = server.synapse("hub", "import", "owner.db")
     assert refused.code and not (state_of(server) / "identity.pem").exists()
     server.done("bash", "-c", refused.err[refused.err.index("synapse-git team standby") :])
