@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from synapse_git.base import constants
 from synapse_hub.core import decide, state
@@ -29,6 +30,24 @@ def test_inv_rr_2_keyed_commands_are_refused_at_the_bound_and_no_key_is_forgotte
         rig.answer(take("t3", paths=("x",)))
         clock.at += 86_400
         rig.answer(keyed(take("t4", paths=("y",)), key="k4"))
+
+
+def test_inv_rr_2_releases_have_room_beyond_the_bound(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """That room is bounded too, and using it drops no other key."""
+    for module in (decide, constants):
+        monkeypatch.setattr(module, "MAX_IDEMPOTENCY_KEYS", 3)
+        monkeypatch.setattr(module, "RESERVED_RELEASE_KEYS", 2)
+    claims = [keyed(take(task, paths=(task,)), key=task) for task in "abcd"]
+    releases = [replace(keyed(give(task), key=task), verb="release") for task in "abc"]
+    applied, clock = [*claims[:3], *releases[:2]], FakeClock()
+    with running(tmp_path, clock) as rig:
+        for command in applied:
+            rig.answer(command)
+        assert rig.reason(releases[2]) == "QUOTA_EXCEEDED"
+    clock.at += 22 * 3600
+    with running(tmp_path, clock) as rig:
+        assert all(rig.answer(command)["replayed"] for command in applied)
+        assert "Try again in 2 h" in rig.hub.transact(claims[3]).outcome.fix
 
 
 def test_inv_rr_2_keys_of_a_clock_gone_wild_make_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -60,9 +60,12 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         """Can another be put, where ``capacity`` are the most, and none that came less than ``keep_s`` ago may go?"""
         if len(self) < capacity:
             return True
+        return not near(self.oldest_at(now), now, keep_s)
+
+    def oldest_at(self, default: float) -> float:
+        """When the oldest entry came; ``default`` if there is none."""
         order = (self.order.get(place) for place in range(self.first, self.next))
-        oldest = next((self.entries[key][1] for key in order if key is not None), now)
-        return not near(oldest, now, keep_s)
+        return next((self.entries[key][1] for key in order if key is not None), default)
 
     def put(
         self, key: K, at: float, value: V, *, keep_s: float = math.inf, capacity: float = math.inf
