@@ -22,7 +22,7 @@ _SHELL_EXPANSION = re.compile(r"Let the shell expand it.*?    Or")
 # The line that quotes a holder's note, which stays as it was written.
 _CONFLICT = re.compile(r"  .* held by ")
 _ONLY_FOR_SHELLS = re.compile(r"(?m)^(More: synapse-git .*--help|This command counts as the agent's\..*)\n?")
-_ARGUMENTS = {"-C": "checkout", "-t": "task", "--to": "to", "--note": "note", "--wait": "wait"}
+_ARGUMENTS = {"-C": "checkout", "-t": "task", "--task": "task", "--to": "to", "--note": "note", "--wait": "wait"}
 _OPERANDS = {"send": "message", "handoff": "to"}
 # The tools add these themselves.
 _IMPLIED = ("--", "--add", "--show", "--all")
