@@ -10,40 +10,68 @@ import gc
 import os
 import select
 import time
-import zlib
 from collections.abc import Mapping
 from typing import BinaryIO, NoReturn
 
+from synapse_git.agents import key_output
 from synapse_git.agents.prompt_keys import KeyOrder
-from synapse_git.base import files, hub_process
+from synapse_git.base import files
 from synapse_git.base.errors import EXIT_BUG
 
 _CHECK = "To see what is undone, type: turns"
+_LATER = "It may still refuse. Once it has ended, your next prompt shows its result. To check, type: turns"
+_IN_TERMINAL = "Run this in a terminal instead: synapse-git turns"
 
 
 def run(order: KeyOrder, env: Mapping[str, str], deadline: float) -> str:
     """Return the JSON that blocks the prompt and shows the command's output. ``deadline``: of `time.monotonic`."""
+    word = order.arguments[0]
     try:
-        with open(_output_path(order.session, env), "a+b", buffering=0, opener=files.private) as output:
+        with key_output.open_for(order.session, env) as output:
             text = _run_alone(order, env, output, deadline)
     except OSError as error:
-        text = f"synapse-git: `{order.arguments[0]}` has failed: {error}\n{_CHECK}"
+        advice = _IN_TERMINAL if word == "turns" else _CHECK
+        text = f"synapse-git: `{word}` has failed: {error}\n{advice}"
     return order.block.answer(text)
-
-
-def _output_path(session: str, env: Mapping[str, str]) -> str:
-    """The file that takes the output, and is locked while a command runs. A pipe would break when the hook exits."""
-    folder = f"{hub_process.state_dir(env)}/keys"
-    os.makedirs(folder, mode=0o700, exist_ok=True)
-    return f"{folder}/{zlib.crc32(session.encode()):08x}"
 
 
 def _run_alone(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadline: float) -> str:
     word = order.arguments[0]
     # A word that is repeated out of impatience, or reported by two installed hooks, must not take a second turn.
     if not files.lock(output.fileno()):
-        return f"synapse-git: your last word is still running, so `{word}` was not started. {_CHECK}"
-    output.truncate(0)
+        return (
+            f"synapse-git: your last undo or redo is still running, so `{word}` was not started. "
+            "Once it has ended, your next prompt shows its result."
+        )
+    unseen = key_output.take_unseen(output)
+    if word == "turns":
+        output.close()  # a slow listing must not hold the lock against the next word
+        text = _list_turns(order, env, deadline)
+    else:
+        text = _change_files(order, env, output, deadline)
+    return f"synapse-git: {unseen}\n\n{text}" if unseen else text
+
+
+def _list_turns(order: KeyOrder, env: Mapping[str, str], deadline: float) -> str:
+    import tempfile  # slow to load
+
+    with tempfile.TemporaryFile(buffering=0) as output:
+        text = _output_in_time(order, env, output, deadline)
+    if text is None:
+        return f"synapse-git: `turns` is taking long. {_IN_TERMINAL}"
+    return text or f"synapse-git: `turns` broke off. {_IN_TERMINAL}"
+
+
+def _change_files(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadline: float) -> str:
+    word = order.arguments[0]
+    text = _output_in_time(order, env, output, deadline)
+    if text is None:
+        return f"synapse-git: `{word}` is taking long, and goes on in the background. Do not repeat it.\n{_LATER}"
+    return text or f"synapse-git: `{word}` broke off, and files may have changed. {_CHECK}"
+
+
+def _output_in_time(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadline: float) -> str | None:
+    """Run the command, and return its output. '' if it broke off, and None if it is still running at the deadline."""
     has_exited, held_by_child = os.pipe()
     child = os.fork()
     if child == 0:
@@ -52,14 +80,13 @@ def _run_alone(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, deadli
     is_done, _, _ = select.select([has_exited], [], [], max(deadline - time.monotonic(), 0.0))
     os.close(has_exited)
     if not is_done:
-        return f"synapse-git: `{word}` is taking long, and goes on in the background. Do not repeat it. {_CHECK}"
+        return None
     _, status = os.waitpid(child, 0)
-    output.seek(0)
-    text = output.read().decode("utf-8", "replace").strip()
-    output.truncate(0)  # it quotes prompts
+    text = key_output.take(output)
     if os.WIFSIGNALED(status) or not text:
-        return f"synapse-git: `{word}` broke off, and files may have changed. {_CHECK}"
-    return f"synapse-git {word}\n{text}"  # agents put a label before the first line, which would shift a table
+        return ""
+    # Agents put a label before the first line, which would shift a table.
+    return f"synapse-git {order.arguments[0]}\n{text}"
 
 
 def _run_in_child(order: KeyOrder, env: Mapping[str, str], output: BinaryIO) -> NoReturn:

@@ -13,18 +13,23 @@ from typing import NamedTuple
 
 ORDER = "key\n"
 """How the hub's answer begins if it is a `KeyOrder`. The hook script passes only JSON objects on to the agent."""
-_KEY = re.compile(r"(undo|redo|turns)( +[0-9][0-9, -]{0,200})?")
+_KEY = re.compile(r"(undo|redo|turns)( +[0-9][0-9, -]{0,200})?", re.IGNORECASE | re.ASCII)
 
 
 def command_of(prompt: str) -> list[str]:
     """The arguments of the command that ``prompt`` stands for; empty for any other prompt."""
     if not _KEY.fullmatch(prompt.strip()):
         return []
-    word, *numbers = re.sub(" *- *", "-", prompt).replace(",", " ").split()
+    word, *numbers = re.sub(" *- *", "-", prompt.lower()).replace(",", " ").split()
     if word != "turns":
         return [word, *numbers]
     is_count = len(numbers) == 1 and numbers[0].isdigit()
     return [word, "--limit", *numbers] if is_count else [word]
+
+
+def is_undo(prompt: str) -> bool:
+    """Is the prompt only ``undo``, with or without numbers?"""
+    return command_of(prompt)[:1] == ["undo"]
 
 
 class PromptBlock(NamedTuple):

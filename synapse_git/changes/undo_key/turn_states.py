@@ -91,7 +91,7 @@ class TurnStates:
         for stored in self._work.store.entries_naming(turn.agent, passed_at, turn.end):
             if not stored.entry.is_by_key and not stored.entry.ignored:
                 return False  # the turn went on
-        if state is not State.CHANGES:
+        if state is not State.CHANGES or turn.is_undo:
             return True
         if self._plan is None or self.rest_elsewhere(turn):
             return False

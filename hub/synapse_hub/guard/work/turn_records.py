@@ -12,6 +12,7 @@ import os
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing, suppress
+from typing import NamedTuple
 
 from synapse_git.agents import agent_tasks
 from synapse_git.agents.agent_tasks import AgentTask
@@ -31,6 +32,13 @@ _MAX_SESSIONS = 1000
 _MAX_HISTORIES = 200
 
 
+class TurnPrompt(NamedTuple):
+    """The prompt that begins a turn. ``text``: '' if it may not be kept. ``is_undo``: as in `Turn`."""
+
+    text: str = ""
+    is_undo: bool = False
+
+
 class TurnRecords:
     """``agent`` is never a subagent. ``session_of``: gives the id of an agent's session."""
 
@@ -40,11 +48,11 @@ class TurnRecords:
         self._session_of = session_of
         self._lock = threading.Lock()
         # By agent. A prompt goes to disk only where a repository's setting allows that.
-        self._prompts: dict[str, str] = {}
+        self._prompts: dict[str, TurnPrompt] = {}
 
-    def begin(self, agent: str, session: str, start: float, prompt: str, home: Checkout | None) -> None:
+    def begin(self, agent: str, session: str, start: float, prompt: TurnPrompt, home: Checkout | None) -> None:
         """Record a turn in ``home``, and keep its prompt for other repositories."""
-        self._prompts[agent] = agent_tasks.summary(prompt)
+        self._prompts[agent] = prompt._replace(text=agent_tasks.summary(prompt.text))
         trim(self._prompts, _MAX_SESSIONS)
         if home:
             with suppress(CheckoutError):
@@ -108,14 +116,14 @@ class TurnRecords:
         return agent_tasks.of(self._env, agent) or AgentTask()
 
     def _record(self, store: Store, agent: str, session: str, start: float, here: Checkout) -> None:
-        prompt = self._prompts.get(agent, "")
+        prompt, is_undo = self._prompts.get(agent, TurnPrompt())
         if not guard_settings.read(here).policy.show_task:
             prompt = ""
             turns.forget_prompts(store, agent)
             turn_ends.forget_answers(store, agent)
         root = os.fsencode(os.path.realpath(here.outer.root))
         task = self._add_history(agent, os.path.basename(store.folder))
-        turns.record(store, agent, start, prompt=prompt, session=session, root=root)
+        turns.record(store, agent, start, prompt=prompt, session=session, root=root, is_undo=is_undo)
         turn_ends.begin(store, agent)
         if len(task.histories) > 1:
             self._in_each(task.histories, lambda other: turns.link(other, agent, task.histories))

@@ -76,7 +76,7 @@ def test_only_the_word_and_numbers_are_a_command(prompt):
 def test_the_words_act_for_the_person_and_begin_no_turn(box, agent):
     turn(agent, 10)
     turn(agent, 20)
-    shown = typed(agent, " undo\n")
+    shown = typed(agent, " Undo\n")
     assert "wish 20" in shown and "Only files" not in shown and value(box) == 10
     assert "Redid" in typed(agent, "redo") and value(box) == 20
     assert "Undid" in typed(agent, "undo 1, 2") and value(box) == 1
@@ -97,12 +97,31 @@ def test_a_bare_word_that_may_mean_something_else_goes_to_the_model(box, agent):
     assert value(box) == 10
 
 
+def test_bare_undo_does_not_bring_back_what_the_model_has_undone_by_hand(box, agent):
+    box.done("git", "config", "synapse.guard.showTask", "false")
+    turn(agent, 5, "src/b.py")
+    turn(agent, 10)
+    turn(agent, 20)
+    agent.play_turn("why?", [])
+    assert typed(agent, "undo") is None
+    agent.write("src/a.py", "a = 10\n")
+    agent.event("Stop")
+    shown = typed(agent, "undo")
+    assert "itself an undo" in shown
+    assert box.synapse("undo").code == 1 and value(box) == 10
+    run_advice(agent, shown)
+    assert value(box) == 1
+    box.done("synapse-git", "undo")
+    assert (value(box), value(box, "src/b.py")) == (1, 1)
+
+
 def test_a_working_agent_gets_the_word_until_it_is_interrupted(box, agent):
     transcript = box.write("transcript.jsonl", "", cwd=box.home)
     agent.in_every_payload = {"transcript_path": str(transcript)}
     turn(agent, 10)
     agent.event("UserPromptSubmit", prompt="more")
     assert typed(agent, "undo 1") is None and value(box) == 10
+    agent.event("UserPromptSubmit", prompt="no, go on")
     agent.write("src/a.py", "a = 20\n")
     message = {"content": [{"type": "text", "text": "[Request interrupted by user]"}]}
     transcript.write_text(json.dumps({"type": "user", "message": message, "timestamp": datetime.now(UTC).isoformat()}))
@@ -138,6 +157,9 @@ def test_what_may_be_your_save_is_not_taken_without_a_question(box, agent):
     agent.event("Stop")
     shown = typed(agent, "undo")
     assert "may be yours" in shown and value(box) == 10 and (box.cwd / "new.py").exists()
+    for words in ("undo", f"undo {agent.name}"):
+        after_mark = agent.shell(f"synapse-git {words}")
+        assert after_mark.code == 1 and "may be yours" in after_mark.text and (box.cwd / "new.py").exists()
     run_advice(agent, shown)
     assert value(box) == 1 and not (box.cwd / "new.py").exists()
 
@@ -165,6 +187,21 @@ def test_an_undo_that_outlasts_its_hook_is_finished_once(box, agent):
         assert "was not started" in box.done(sys.executable, "-c", RUN_ORDER, order.encode())
     until(lambda: "(undone)" in typed(agent, "turns"))
     assert value(box) == 10
+
+
+@pytest.mark.parametrize("prompt", ["turns", "go on"])
+def test_the_next_prompt_shows_the_refusal_of_a_slow_undo_once(box, agent, prompt):
+    def answer():
+        return typed(agent, prompt) if prompt == "turns" else agent.event("UserPromptSubmit", prompt=prompt).shown
+
+    agent.play_turn("commit", ["echo 'a = 10' >src/a.py", "git commit -am a"])
+    order = prompt_keys.KeyOrder(["turns"], agent.name, str(box.cwd), prompt_keys.PromptBlock({}, "reason"))
+    with stalled_hub(box):
+        assert "in a terminal" in box.done(sys.executable, "-c", RUN_ORDER, order.encode())
+        order = order._replace(arguments=["undo", "1"])
+        assert "goes on in the background" in box.done(sys.executable, "-c", RUN_ORDER, order.encode())
+    until(lambda: "--committed" in answer())
+    assert "--committed" not in answer()
 
 
 def test_the_first_editing_turn_teaches_the_word_where_it_is_on_and_attended(box, agent):
