@@ -155,6 +155,7 @@ class Facts:
     ``removers``: all who have ever taken a mark out of the files.
     ``deleters``: who last deleted or moved each path of a worktree.
     ``replaced``: the marks that an agent's edit has replaced, and that were not its own.
+    ``rewrites``: for each mark of an agent's edit, the uncommitted marks that it replaced, also in several steps.
     ``copied``: the marks that have been in two source files of one worktree.
     ``copy_cutters``: all who have removed one of two copies of a mark.
     ``rejected``: the uncommitted marks that a person has removed, and not brought back.
@@ -185,6 +186,7 @@ class Facts:
     removers: dict[str, set[Actor]] = field(default_factory=dict)
     deleters: dict[tuple[Path, str], Actor] = field(default_factory=dict)
     replaced: Marks = NONE
+    rewrites: dict[str, Marks] = field(default_factory=dict)
     copied: Marks = NONE
     copy_cutters: dict[str, set[Actor]] = field(default_factory=dict)
     rejected: Marks = NONE

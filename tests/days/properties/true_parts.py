@@ -11,6 +11,7 @@ from tests.days.facts import Act
 from tests.days.properties import same_order, true_writers
 from tests.days.properties.true_writers import Request, check_exact, name_of, paths_of, uncommitted
 from tests.days.session import Session
+from tests.days.snapshot import Worktree
 
 _WRITER = re.compile(r"(?:--of|synapse-git undo) '?([\w-]+ or you|\w[\w-]*)")
 _TURN = re.compile(r"--turn (\d+)")
@@ -81,6 +82,8 @@ def _is_rightly_refused(day: Day, act: Act, request: Request) -> bool:
     _, required = true_writers.requested(day, worktree, request)
     committed = day.oracle.files(worktree.head)
     shared = paths_of(day, worktree, uncommitted(day, worktree) - required)
+    if "synapse-git undo" not in act.command:  # the later writer can always be undone
+        shared |= paths_of(day, worktree, _rewrites_of_others(day, worktree, request, required))
     for path in {*committed, *worktree.sources}:
         if worktree.files.get(path, marks.NONE).isdisjoint(committed.get(path, ())):
             shared.add(path)
@@ -90,3 +93,14 @@ def _is_rightly_refused(day: Day, act: Act, request: Request) -> bool:
     is_right = any(printed.names(act.said, path) for path in shared)
     day.exempt(Exemption.COMMIT_REFUSED, is_right)
     return is_right
+
+
+def _rewrites_of_others(day: Day, worktree: Worktree, request: Request, changes: set[str]) -> set[str]:
+    """The changes that replaced another writer's uncommitted line. That line is in neither HEAD nor the file."""
+    found = set()
+    for change in changes:
+        for mark in day.facts.rewrites.get(change.removeprefix("+"), ()):
+            makers = day.facts.makers.get((worktree.machine, f"+{mark}"), ())
+            if {name_of(day, maker) for maker in makers} - request.names:
+                found.add(change)
+    return found

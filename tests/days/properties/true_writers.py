@@ -45,6 +45,7 @@ def watch(day: Day, act: Act) -> None:
         day.facts.replaced -= act.added
     if act.kind is Kind.EDIT and act.added and isinstance(act.actor, Session):
         day.facts.replaced |= {mark for mark in act.removed if marks.writer(mark) != act.actor.name}
+        _note_rewrites(day, act)
     for after in act.after.worktrees_of(act.machine):
         before = act.before.worktrees.get(after.root, after)
         changes = uncommitted(day, after)
@@ -117,6 +118,14 @@ def _rewritten(day: Day, worktree: Worktree, name: str, changes: Marks) -> set[s
             found.add(f"+{mark}")
     day.exempt(Exemption.REWRITTEN, len(found))
     return found
+
+
+def _note_rewrites(day: Day, act: Act) -> None:
+    """Record which uncommitted marks the edit's new ones have replaced."""
+    if before := act.before.worktrees.get(act.root):
+        earlier = marks.union(day.facts.rewrites.get(mark, marks.NONE) for mark in act.removed)
+        replaced = (act.removed | earlier) - day.oracle.marks(before.head)
+        day.facts.rewrites |= dict.fromkeys(act.added, replaced)
 
 
 def _note_adopted(day: Day, act: Act) -> None:
