@@ -21,6 +21,7 @@ from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.refusals import Rejected
+from synapse_hub.service import undo_memory
 from synapse_hub.watch.histories import Histories
 
 
@@ -53,35 +54,38 @@ class Undoing(NamedTuple):
         """
         here, began = self.checkout_at(root), time.time()
         _check_owner(here, request.actor, request.writer)
-        if request.actor and request.committed and not (request.dry_run or request.lists_changes):
+        with undo_memory.reporting_shortage() as before_writing:
+            if request.actor and request.committed and not (request.dry_run or request.lists_changes):
+                with self._recording(here, "undo") as (recorder, cause_of):
+                    planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
+                self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
+            require_yes = partial(self.check_removal, request.actor, "undo --force") if request.actor else None
             with self._recording(here, "undo") as (recorder, cause_of):
-                planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
-            self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
-        require_yes = partial(self.check_removal, request.actor, "undo --force") if request.actor else None
-        with self._recording(here, "undo") as (recorder, cause_of):
-            if check:
-                check(Work.of(recorder))
-            outcome = undo.undo(recorder, request, cause_of, require_yes, accepts)
-        if outcome.done:
-            _log_undo(recorder.store, request, outcome)
-        self.after(here, request, outcome, began)
+                if check:
+                    check(Work.of(recorder))
+                outcome = undo.undo(recorder, request, cause_of, require_yes, accepts, before_writing=before_writing)
+            if outcome.done:
+                _log_undo(recorder.store, request, outcome)
+            self.after(here, request, outcome, began)
         return outcome
 
     def redo(self, root: str, request: RedoRequest) -> Redone:
         """Check and carry out a redo, and log it. Not for the event loop. Raises: Rejected, SynapseError."""
         here = self.checkout_at(root)
-        with self._recording(here, "redo") as (recorder, _):
-            standing = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)
-        _check_owner(here, request.actor, standing.writer)
-        if request.actor and not request.dry_run:  # it may ask the owner of a team's project, so no lock is held
-            self.check_claims(request.actor, here, standing.paths)
-        require_yes = partial(self.check_removal, request.actor, "redo") if request.actor else None
-        with self._recording(here, "redo") as (recorder, cause_of):
-            redone, changes = redoing.redo(recorder, request, cause_of, require_yes)
-        if changes:
-            action, part = activity.Action.RECOVERY, _turns_in_words(standing.turns)
-            activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)
-            self.after_redo(here, changes)
+        with undo_memory.reporting_shortage() as before_writing:
+            with self._recording(here, "redo") as (recorder, _):
+                standing = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)
+            _check_owner(here, request.actor, standing.writer)
+            # This may ask the owner of a team's project, so no lock is held.
+            if request.actor and not request.dry_run:
+                self.check_claims(request.actor, here, standing.paths)
+            require_yes = partial(self.check_removal, request.actor, "redo") if request.actor else None
+            with self._recording(here, "redo") as (recorder, cause_of):
+                redone, changes = redoing.redo(recorder, request, cause_of, require_yes, before_writing=before_writing)
+            if changes:
+                action, part = activity.Action.RECOVERY, _turns_in_words(standing.turns)
+                activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)
+                self.after_redo(here, changes)
         return redone
 
     @contextmanager

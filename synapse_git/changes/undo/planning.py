@@ -15,6 +15,7 @@ from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.check import plans
 from synapse_git.changes.undo.check.plans import Plan
+from synapse_git.changes.undo.choose import size_limit
 from synapse_git.changes.undo.choose.choice import Choice, choose
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
@@ -32,10 +33,12 @@ _MAX_SEARCHED_TURNS = 20
 
 
 def plan(work: Work, request: Request) -> Plan:
-    """Raises: CheckoutError, UsageError."""
-    if request.lines or request.changes or request.lists_changes:
-        return _plan_single_changes(work, request)
+    """Work out what an undo would write. No file is changed. Raises: CheckoutError, UsageError."""
     choice = choose(work, request)
+    if too_large := size_limit.obstacles(work, choice):
+        return plans.check(work, choice, Draft(parts=[], steps={}, cuts={}, earlier={}, obstacles=too_large, left=[]))
+    if request.lines or request.changes or request.lists_changes:
+        return _plan_single_changes(work, choice)
     return plans.check(work, choice, _draft(work, choice))
 
 
@@ -57,11 +60,11 @@ def _follow_and_decide(work: Work, choice: Choice) -> Draft:
     return placing.draft(work, versions, decisions)
 
 
-def _plan_single_changes(work: Work, request: Request) -> Plan:
+def _plan_single_changes(work: Work, named: Choice) -> Plan:
     """The changes that can be chosen by line or one by one are those of the whole undo, so that is drafted first."""
+    request = named.request
     other_ends: set[str] = set()
     if request.pathspecs:  # the other half of a moved block may be in any file
-        named = choose(work, request)
         _, everywhere = _offers(work, named._replace(request=request._replace(pathspecs=())))
         other_ends = narrowing.other_ends(everywhere, request)
     choice = choose(work, request._replace(pathspecs=[*request.pathspecs, *map(glob.escape, other_ends)]))

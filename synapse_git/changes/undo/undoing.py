@@ -34,6 +34,8 @@ def undo(
     cause_of: CauseOf,
     require_yes: RequireYes | None = None,
     accepts: Callable[[Outcome], bool] | None = None,
+    *,
+    before_writing: Callable[[], None] = lambda: None,
 ) -> Outcome:
     """Plan an undo and write it.
 
@@ -73,6 +75,7 @@ def undo(
             at_stake = others_lines.persons_at_stake(work, request, [write.step for write in prepared.writes])
             if at_stake:
                 require_yes(at_stake)
+        before_writing()
         try:
             written = writing.carry_out(recorder, work, plan, prepared, cause_of)
         except (CheckoutError, OSError) as error:

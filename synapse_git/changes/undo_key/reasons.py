@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.undo.request import Left, Outcome
+from synapse_git.changes.undo.request import MAX_CHANGED_LINES, Left, Outcome
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
+
+TOO_LARGE = f"That is too large: one undo takes at most {MAX_CHANGED_LINES:,} changed lines. Undo it by folder."
 
 _PROMPT_CHARACTERS = 60
 _QUOTED_PROMPTS = 8

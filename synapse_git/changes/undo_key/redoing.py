@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, sqlite_files, texts
@@ -41,7 +41,12 @@ class _Write(NamedTuple):
 
 
 def redo(
-    recorder: Recorder, request: RedoRequest, cause_of: CauseOf, require_yes: RequireYes | None = None
+    recorder: Recorder,
+    request: RedoRequest,
+    cause_of: CauseOf,
+    require_yes: RequireYes | None = None,
+    *,
+    before_writing: Callable[[], None] = lambda: None,
 ) -> tuple[Redone, list[Change]]:
     """Reverse one undo. Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
 
@@ -61,6 +66,7 @@ def redo(
     # The person may have run the undo to get their lines back. An agent's own undo and redo cancel out.
     if require_yes and not undo.actor and (at_stake := _persons_at_stake(work, undo, writes)):
         require_yes(at_stake)
+    before_writing()
     # Announced first, so that the lines also get their writers back if the hub is killed before it records them.
     pending_recoveries.announce(work.store, [write.version for write in writes])
     try:

@@ -74,6 +74,11 @@ def is_complete(outcome: Outcome) -> bool:
     return not outcome.refused and not _left_as(outcome, "committed")
 
 
+def is_too_large(outcome: Outcome) -> bool:
+    """Is the undo over the limit of lines? Then ``left`` has the folders to undo instead."""
+    return bool(_left_as(outcome, "too_large"))
+
+
 def changed_paths(outcome: Outcome) -> list[str]:
     """The files that were undone, or would be."""
     return [file.path for file in (outcome.preview or outcome).done]
@@ -98,6 +103,8 @@ def find(work: Work, request: Request, outcome: Outcome, attempt: Attempt) -> Wa
 
     ``outcome``: of ``request``, or of its dry run. Raises: what ``attempt`` does.
     """
+    if is_too_large(outcome):
+        return WaysOn([], [])
     request = _repeatable(request, outcome)
     ways, met = [], list(outcome.left)
     if not is_complete(outcome):

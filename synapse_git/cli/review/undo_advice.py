@@ -57,6 +57,10 @@ class UndoAdvice(NamedTuple):
 
     def after(self, outcome: Outcome) -> list[str]:
         """What can be done about the changes that ``outcome`` has left."""
+        if ways_on.is_too_large(outcome):
+            part = self.asked._replace(pathspecs=[glob.escape(outcome.left[0].path)], lines=())
+            first_step = f"You may name several paths, or use wildcards. Begin with: {self.command(part)}"
+            return [reasons.TOO_LARGE, first_step]
         found = ways_on.find(self.work, self.asked, outcome, self._call.plan)
         lines = [*map(self._offer, found.ways)]
         if found.alone:
@@ -80,6 +84,8 @@ class UndoAdvice(NamedTuple):
         name = reasons.quoted(turn)
         if ways_on.is_complete(plan):
             return [f"To undo {name}: {advice.command(request)}"] if ways_on.changed_paths(plan) else []
+        if ways_on.is_too_large(plan):
+            return [f"There is {name}.", *advice._replace(asked=request).after(plan)]
         for way in ways_on.find(advice.work, request, plan, advice._call.plan).ways:
             if not way.is_first_step:
                 return [f"There is {name}. {advice._offer(way)}"]

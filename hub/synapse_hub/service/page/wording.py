@@ -43,6 +43,10 @@ def refusal(work: Work, target: UndoTarget, plan: Outcome, found: WaysOn) -> Act
     what = _changes(work, request, plan)
     if target.file:
         what = f"this part of {what}"
+    if ways_on.is_too_large(plan):
+        command = _command(target, "undo", request.writer, *map(str, plan.turns), "--dry-run")
+        listing = ("Nothing was changed. To list the folders:", command)
+        return ActionReply("refused", f"Cannot undo {what}", [reasons.TOO_LARGE], commands=[listing])
     stakes = [(_place(line.path, line.line), line.text) for line in found.at_stake[:_MAX_STAKES]]
     if more := len(found.at_stake) - len(stakes):
         stakes.append((f"and {more} more", ""))

@@ -1,0 +1,89 @@
+"""Refuse an undo that is too large to plan in memory, and divide it into folders that are small enough."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.turns.file_versions import Change, FileVersions, Version
+from synapse_git.changes.undo.choose import trails
+from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
+from synapse_git.changes.undo.model.steps import present_version
+from synapse_git.changes.undo.request import MAX_CHANGED_LINES, Left, Request
+from synapse_git.changes.work.checkout_work import Work, matches
+
+
+def obstacles(work: Work, choice: Choice) -> list[Left]:
+    """If the undo is over the limit, list the folders and files to undo instead. Raises: CheckoutError."""
+    request = choice.request
+    if request.force or request.is_move:  # `split` has already copied the changes, and must go on
+        return []
+    changes = _changes_of_turns(work, choice.turns) if choice.turns else _changes_of_writer(work, request)
+    named = [path for path in changes if matches(path, request.pathspecs)]
+    if len(named) <= 1:  # nothing smaller could be asked for
+        return []
+    sizes = {path: _count_changed_lines(work, changes[path]) for path in named}
+    if sum(sizes.values()) <= MAX_CHANGED_LINES:
+        return []
+    parts = Counter[str]()
+    for path, part in _parts(sizes, changes.keys() - sizes.keys()):
+        is_undone = _reader(work).is_same(changes[path].before, present_version(work, path))
+        if not is_undone:
+            parts[part] += sizes[path]
+    return [Left(part, "too_large", detail=f"{lines:,} changed lines") for part, lines in parts.items()]
+
+
+def _changes_of_turns(work: Work, turns: ChosenTurns) -> dict[str, Change]:
+    versions = _reader(work)
+    changes: dict[str, Change] = {}
+    for stored in turns.entries:
+        if turns.includes(stored) and trails.is_visible(work, stored):
+            change = versions.change(stored)
+            first = changes.get(stored.path, change)
+            changes[stored.path] = Change(first.before, change.after)
+    return changes
+
+
+def _changes_of_writer(work: Work, request: Request) -> dict[str, Change]:
+    changes = {}
+    for file in work.files():
+        if any(map(request.selects, file.owners)):
+            in_head = Version.of_git(file.path, file.base)
+            changes[file.path] = Change(in_head, Version.of_copy(file.path, file.state.copy))
+    return changes
+
+
+def _reader(work: Work) -> FileVersions:
+    """A reader caches all that it loads, so each file gets a new one."""
+    return FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+
+
+def _count_changed_lines(work: Work, change: Change) -> int:
+    """Count the added and the removed lines. A diff would also count moved ones, but takes much longer."""
+    before, after = _lines(work, change.before), _lines(work, change.after)
+    return (after - before).total() + (before - after).total()
+
+
+def _lines(work: Work, version: Version) -> Counter[bytes]:
+    """The lines of a text. A binary or very large file is undone as one piece, and has none."""
+    blob = _reader(work).load(version)
+    if blob is None or blob.content is None or b"\0" in blob.content:
+        return Counter()
+    return Counter(blob.content.splitlines())
+
+
+def _parts(sizes: Mapping[str, int], unnamed: set[str]) -> Iterator[tuple[str, str]]:
+    """Pair each file with its highest folder that is within the limit and has no ``unnamed`` file, or with itself."""
+    totals = Counter[str]()
+    for path, lines in sizes.items():
+        for folder in repo_paths.upwards(path):
+            totals[folder] += lines
+    too_wide = {folder for folder, lines in totals.items() if lines > MAX_CHANGED_LINES}
+    for path in unnamed:
+        too_wide.update(repo_paths.upwards(path))
+    for path in sizes:
+        fitting = set(repo_paths.upwards(path)) - too_wide
+        yield path, min(fitting, key=len, default=path)
