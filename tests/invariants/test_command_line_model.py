@@ -197,7 +197,9 @@ class SuccessionRun(Run):
 
     def take_over(self, name):
         self.edit(name)
-        predecessor = self.tasks[name].holder
+        self.take_over_from(self.tasks[name].holder)
+
+    def take_over_from(self, predecessor):
         successor, taken = self.other_than(predecessor), self.tasks_of(predecessor)
         outcome = self.in_a_turn(successor, f"synapse-git adopt {predecessor.name} --take-over --json", yes=True)
         assert outcome.question
@@ -209,6 +211,7 @@ class SuccessionRun(Run):
             self.note_new_epoch(claim["task_id"], claim)
         for claim in answer["freed"]:
             self.claim(claim["task_id"], successor)
+        return successor, answer
 
     def undo(self, name):
         self.handoff(name)
@@ -222,14 +225,20 @@ class SuccessionRun(Run):
             unfinished.remove(path)
 
     def expire(self, name):
-        self.take_over(name)
+        self.handoff(name)
+        self.edit(name)
         holder = self.tasks[name].holder
         self.note_new_epoch(name, self.fenced(name, f"renew -t {name} --ttl 30s"))
         time.sleep(30)  # the shortest lease
-        until(lambda: self.box.synapse("status", name).code)
+        until(lambda: "ran out" in self.type(holder, "inbox").text)
+        expired = self.tasks.pop(name)
+        successor, answer = self.take_over_from(holder)
+        assert name in answer["expired"][0]
+        assert "ran out" not in self.in_a_turn(holder, "true").text + holder.heard()
+        expired.holder = successor
+        self.tasks[name] = expired
         self.commit(name)
         del self.tasks[name]
-        self.claim(name, holder)
 
     def finish(self, name):
         self.edit(name)

@@ -35,6 +35,11 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
     for task in answer["freed"]:
         output.result(f"Its task {texts.said(task['task_id'])} ({output.paths(task)}) is free for you to claim.")
         _show_checkpoint(task)
+    for tasks in answer["expired"]:
+        output.result(
+            f"Its lease had run out on {texts.said(tasks)}. "
+            "To get that back, with any checkpoint: synapse-git claim -t TASK PATH…"
+        )
 
 
 def _show_checkpoint(task: Claim) -> None:

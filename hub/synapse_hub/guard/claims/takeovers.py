@@ -9,12 +9,14 @@ from synapse_git.base import texts
 from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
 from synapse_git.changes.work.adoption import TakenOver
 from synapse_git.changes.work.checkout_work import is_called
-from synapse_git.history.storage import activity
+from synapse_git.history.storage import activity, turn_ends
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.claims.handoffs import Handoffs
+from synapse_hub.guard.sessions import mail_delivery
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.sessions.takeover_consent import TakeoverConsent
 from synapse_hub.guard.transport.event_loop import EventLoop
@@ -54,19 +56,25 @@ class Takeovers:
         if not (held or files or (session and here.root in (*session.places, *session.made))):
             fix = "Take over in its own checkout. To see where that is: synapse-git status --all"
             raise Rejected("NOT_OWNER", f"{texts.said(name)} has no task in this checkout", fix)
+        store = self._histories.of(here).store
+        turn_ends.resume(store, name)  # its error no longer needs the person
         if files:
-            store = self._histories.of(here).store
             activity.record(store, activity.Action.ADOPTION, actor, files, writer=name, to=successor)
         self._stop(name, successor)
         shows_requests = guard_settings.read(here).policy.show_task
-        return TakenOver(files, task.requests if task and shows_requests else (), moved, freed)
+        requests = task.requests if task and shows_requests else ()
+        if requests and (own := agent_tasks.of(env, successor)):
+            # The successor may stop too, and "take over and finish it" would tell the next one nothing.
+            agent_tasks.put(env, successor, own.with_requests([*requests, *own.requests[-1:]]))
+        return TakenOver(files, requests, moved, freed, self._expired(name))
 
     def _held(self, here: Checkout, name: str) -> list[Claim]:
         """The claims of a session and its subagents here. Those of a running command stay with that command."""
         names = [claim for claim in self._claims.names() if claim.namespace == here.namespace()]
         held = []
         for claim in (*self._claims.around(here.namespace(), here.tree()), *names):
-            if is_called(claim.owner, name) and not claim.task_id.startswith((COMMAND, LANDING)):
+            is_commands = claim.process or claim.task_id.startswith((COMMAND, LANDING))
+            if is_called(claim.owner, name) and not is_commands:
                 held.append(claim)
         return held
 
@@ -93,6 +101,15 @@ class Takeovers:
                 self._loop.wait(self._claims.end_all([claim]))
                 freed.append(claim.document())
         return moved, freed
+
+    def _expired(self, name: str) -> list[str]:
+        """The tasks whose leases ran out while the predecessor stood still. It is not told to claim them again."""
+        expired = []
+        for message in self._services.hub.state.mail.box(name):
+            if message.notice and (tasks := notices.expired_tasks(message.sent)):
+                expired.append(tasks)
+                mail_delivery.withdraw(self._sessions.notices, name, message)
+        return expired
 
     def _stop(self, name: str, successor: str) -> None:
         """Keep the predecessor from going on, as when its usage limit is reset."""

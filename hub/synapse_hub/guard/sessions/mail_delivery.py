@@ -44,7 +44,7 @@ def fitting(
     new = _not_shown(services, told, agent, waiting)
     if not new:
         return []
-    useful = [one for one in new if not is_needless(one)]
+    useful = [one for one in new if not told.has_told(agent, _withdrawn_key(one)) and not is_needless(one)]
     shown = [*map(_in_words, useful[:_MAX_MESSAGES])]
     while shown and tokens.count(*(message.text for message in shown)) > room - _LAST_LINE_TOKENS:
         shown.pop()
@@ -69,6 +69,15 @@ def fitting(
     if more := len(later):
         lines.append(f"{more} more {'messages wait' if more > 1 else 'message waits'} for you: synapse-git inbox")
     return lines
+
+
+def withdraw(told: Notices, agent: str, message: Message) -> None:
+    """Keep a notice that is no longer true out of the agent's hooks."""
+    told.remember(agent, [_withdrawn_key(message)])
+
+
+def _withdrawn_key(message: Message) -> str:
+    return f"withdrawn {_key(message)}"
 
 
 def _not_shown(services: Services, told: Notices, agent: str, waiting: Sequence[Message]) -> list[Message]:

@@ -107,6 +107,14 @@ def test_passed_lines_stay_passed_through_a_stash_and_a_split(box, second):
     assert uncommitted(box) == []
 
 
+def test_a_second_successor_gets_the_first_ones_request_and_lines(box, second, claude):
+    second.exit()
+    third = claude("third")
+    assert "plums" in third.run(f"synapse-git adopt {second.name} --take-over").text
+    third.run("synapse-git commit -m basket")
+    assert uncommitted(box) == []
+
+
 def test_overlapping_tasks_leave_the_predecessor(box, first, claude):
     first.run("synapse-git claim src/basket.txt -t part")
     first.exit()
