@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 import itertools
+import os
+import subprocess
 import sys
+from unittest import mock
 
+import psutil
+
+import synapse_git
 from synapse_git.cli.app import COMPLETE
 from tests.bench.large import _children_s
 from tests.bench.measure import Action, Row, medians, process
+from tests.cli.waiting_claims import until_queued
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS, Box
 from tests.support.git_calls import git_calls
@@ -17,7 +24,7 @@ LIBRARIES = "import gc, os; gc.disable(); import click, json, socket, subprocess
 
 
 def rows(box: Box) -> list[Row]:
-    return [*_listing(box), *_status(box), *_claim(box)]
+    return [*_listing(box), *_status(box), *_claim(box), *_run(box)]
 
 
 def _command(box: Box, *words: str) -> Action:
@@ -85,3 +92,38 @@ def _claim(box: Box) -> list[Row]:
         Row("`synapse-git claim`, whole process", found["claim"] * 1e3, floor_ms),
         Row("of that: Python with click, json, socket, subprocess", found["libraries"] * 1e3, floor_ms),
     ]
+
+
+def _run(box: Box) -> list[Row]:
+    """`run` and its Python form, beside the two commands that they replace."""
+    box.cwd = box.init("run")
+    claim, release = _command(box, "claim", "-t", "job", "src"), _command(box, "release", "-t", "job")
+
+    def by_hand() -> None:
+        claim()
+        release()
+
+    def in_python() -> None:
+        with mock.patch.dict(os.environ, box.env, clear=True), synapse_git.claim("src", cwd=box.cwd):
+            pass
+
+    spent_s = medians({"hand": by_hand, "run": _command(box, "run", "src", "--", "true"), "python": in_python}, ROUNDS)
+    floor_ms = spent_s["hand"] * 1e3
+    return [
+        Row("`run PATH -- true`; baseline: `claim` and `release`", spent_s["run"] * 1e3, floor_ms, 1.0),
+        Row("an empty `with synapse_git.claim(PATH)`; the same baseline", spent_s["python"] * 1e3, floor_ms, 1.2),
+        Row("memory of a waiting `run`; baseline: the goal", _waiting_run_mb(box), 40, 1.0, unit="MB"),
+    ]
+
+
+def _waiting_run_mb(box: Box) -> float:
+    """Its resident memory, and what its forked supervisor does not share with it."""
+    box.done("synapse-git", "claim", "src", agent="ana")
+    line = [PROGRAMS / "synapse-git", "run", "src", "--", "true"]
+    with psutil.Popen(line, cwd=box.cwd, env=box.env, stderr=subprocess.DEVNULL) as run:
+        try:
+            until_queued(box)
+            (supervisor,) = run.children()
+            return (run.memory_info().rss + supervisor.memory_full_info().uss) / 1e6
+        finally:
+            run.terminate()

@@ -1,12 +1,14 @@
-"""Copies of the manual's worker finish overlapping tasks, while one is killed and the team's owner restarts."""
+"""Copies of the manual's worker finish overlapping tasks, while some fail, one is killed and the owner restarts."""
 
 import os
-import re
 import signal
 import subprocess
+import sys
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+import psutil
 
 from synapse_git.client import hub_client
 from tests.cli.waiting_claims import until_queued
@@ -16,9 +18,18 @@ from tests.support.waiting import until
 
 SCRIPT = Path(__file__).parents[2] / "docs/worker.sh"
 WORKERS = times(4, 8)
-TASKS = times(4, 24)
+TASKS = times(5, 40)
 FILES = times(4, 6)
 ALARMS = {"work_lost", "guard_denial"}
+FAILING = range(1, TASKS, 7)
+SLOW = (4, 20) if LONG else ()  # on the member, where a lease can run out
+# With the task in its environment, the script does its steps under this program's claim.
+IN_PYTHON = """
+import subprocess, sys, synapse_git
+_, script, name, edit, *paths = sys.argv
+with synapse_git.claim(*paths, task=name, shared=True, wait=600) as task:
+    subprocess.run(["sh", script, name, edit, *paths], env=task.env, check=True)
+"""
 
 
 def files_of(number):
@@ -28,7 +39,8 @@ def files_of(number):
 class Worker:
     """Each task appends its name to two files. If two tasks ran at once in a file, their rebase would conflict."""
 
-    def __init__(self, host, name):
+    def __init__(self, host, name, *, in_python=False):
+        self.program = [sys.executable, "-c", IN_PYTHON] if in_python else ["sh"]
         self.host = host
         self.name = name
         self.root = host.cwd.with_name(name)
@@ -36,14 +48,21 @@ class Worker:
 
     def command(self, number):
         paths = files_of(number)
-        return ["sh", SCRIPT, f"task-{number}", f"echo task-{number} | tee -a {' '.join(paths)}", *paths]
+        edit = f"echo task-{number} | tee -a {' '.join(paths)}"
+        if number in SLOW:
+            edit += "; sleep 35"
+        if number in FAILING:
+            edit += f"; git add {paths[0]}; git commit -m draft; exit 1"
+        return [*self.program, SCRIPT, f"task-{number}", edit, *paths]
 
     def finish(self, numbers):
         for number in numbers:
-            self.host.done(*self.command(number), agent=self.name, cwd=self.root, timeout_s=times(120, 600))
+            env = {"SYNAPSE_AGENT": self.name, "TTL": "30s"}
+            ended = self.host.run(*self.command(number), env=env, cwd=self.root, timeout_s=times(120, 600))
+            assert ended.code == (1 if number in FAILING else 0), ended.text
 
     def start_and_hang(self, number):
-        """Returns the worker's process, once it has saved its checkpoint and is about to commit."""
+        """Returns the worker's process, once it has made its edit and is about to commit."""
         marker = self.host.home / "hangs"
         shim = f'#!/bin/sh\n[ "$1" != commit ] || {{ touch {marker}; sleep 120; }}\nPATH=${{PATH#*:}} exec git "$@"\n'
         program = self.host.write("shim/git", shim, cwd=self.host.home)
@@ -62,9 +81,10 @@ def kill(process):
 
 def assert_all_landed_once(host, branch, tasks):
     expected = defaultdict(Counter)
-    for number in range(tasks):
+    for number in set(tasks) - set(FAILING):
         for path in files_of(number):
             expected[path][f"task-{number}"] = 1
+    assert "draft" not in host.done("git", "log", "--format=%s", branch)
     for path, lines in expected.items():
         assert Counter(host.done("git", "show", f"{branch}:{path}").split()) == lines
 
@@ -74,14 +94,20 @@ def assert_quiet(host, names):
     events = host.synapse("log", "--json").json()["events"]
     assert [event for event in events if event["kind"] in ALARMS] == [], host.done("synapse-git", "log")
     for name in names:
-        for message in hub_client.query(host.env, "/v2/messages", agent=name).document["messages"]:
-            assert re.search("was refused (a claim|the task)|expired|ran out", message["body"]), message
-    until(lambda: not host.synapse("status", "--json").json()["needs_you"])
+        assert hub_client.query(host.env, "/v2/messages", agent=name).document["messages"] == []
+    # The branch of a failed attempt may conflict with main, and nothing else needs the person.
+    until(lambda: all("task/" in item["text"] for item in host.synapse("status", "--json").json()["needs_you"]))
+    for process in psutil.process_iter(["environ"]):
+        env = process.info["environ"] or {}
+        is_workers = env.get("HOME") == str(host.home) and env.get("SYNAPSE_AGENT") in names
+        assert not is_workers or host.hub_pid() in (process.pid, process.ppid()), process
 
 
 def test_a_fleet_on_two_hubs_loses_no_update(box, tmp_path):
     with pair(box, tmp_path) as (owner, member), ThreadPoolExecutor(WORKERS) as pool:
-        workers = [Worker((member, owner)[number % 2], f"worker-{number}") for number in range(WORKERS)]
+        workers = []
+        for number in range(WORKERS):
+            workers.append(Worker((member, owner)[number % 2], f"worker-{number}", in_python=number % 4 >= 2))
         shares = [range(number, TASKS, WORKERS) for number in range(WORKERS)]
         victim = workers[0].start_and_hang(0)
         running = pool.map(Worker.finish, workers[1:], shares[1:])
@@ -90,7 +116,7 @@ def test_a_fleet_on_two_hubs_loses_no_update(box, tmp_path):
         kill(victim)
         os.kill(owner.hub_pid(), signal.SIGKILL)
         owner.done("synapse-git", "status")
-        if LONG:  # another worker takes over when the lease runs out
+        if LONG:  # another worker takes over
             Worker(owner, "successor").finish(shares[0])
             workers[0].finish([0])  # it comes back too late, and must not land its files
         else:
@@ -98,18 +124,21 @@ def test_a_fleet_on_two_hubs_loses_no_update(box, tmp_path):
         list(running)
 
         owner.done("git", "fetch", "-q")
-        assert_all_landed_once(owner, "origin/main", TASKS)
+        assert_all_landed_once(owner, "origin/main", range(TASKS))
         for host in (owner, member):
             assert_quiet(host, [worker.name for worker in workers])
+        failed = {f"task-{number}" for number in FAILING}
+        until(lambda: failed <= set(member.synapse("status", "--json").json().get("unfinished", ())))
+        assert owner.done("git", "log", "--format=%s", "--branches=task/task-1-*", "-1").strip() == "draft"
 
 
 def test_without_a_remote_workers_land_on_main_and_a_repeated_task_changes_nothing(box, repo):
     workers = [Worker(box, "ana"), Worker(box, "bob")]
     with ThreadPoolExecutor() as pool:
-        list(pool.map(Worker.finish, workers, [[0], [1]]))
+        list(pool.map(Worker.finish, workers, [[0], [3]]))
     workers[1].finish([0])
 
-    assert_all_landed_once(box, "main", 2)
+    assert_all_landed_once(box, "main", [0, 3])
     assert_quiet(box, ["ana", "bob"])
 
 
@@ -119,5 +148,5 @@ def test_a_task_is_done_again_if_another_has_put_its_edit_aside(box, repo):
     box.done("sh", SCRIPT, "move", "git mv src/a.py src/z.py", "src/a.py", "src/z.py", agent="ana", cwd=worker.root)
     worker.finish([0])
 
-    assert_all_landed_once(box, "main", 1)
+    assert_all_landed_once(box, "main", [0])
     assert (repo / "src/z.py").exists()

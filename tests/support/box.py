@@ -114,8 +114,9 @@ class Box:
         process of its own started, name the file: ``PROGRAMS / "synapse-git"``.
         """
         where = self.env | (env or {}) | ({"SYNAPSE_AGENT": agent} if agent else {})
-        # What `with` runs writes to the terminal itself.
-        ours = argv[0] == "synapse-git" and argv[1:2] != ("with",) and where.get("PATH", "").startswith(f"{PROGRAMS}:")
+        # What `with` or `run` starts writes to the terminal itself.
+        forks = argv[1:2] in (("with",), ("run",))
+        ours = argv[0] == "synapse-git" and not forks and where.get("PATH", "").startswith(f"{PROGRAMS}:")
         if ours and not self.within and threading.current_thread() is threading.main_thread():
             return called(lambda words: app.main(words, where), argv, env=where, cwd=cwd or self.cwd, stdin=stdin)
         ended = subprocess.run(

@@ -8,15 +8,13 @@ from synapse_git.client import hub_client
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
-# By its path, the box starts it as a process of its own.
-PROGRAM = PROGRAMS / "synapse-git"
 SHOW = ("--", "synapse-git", "checkpoint", "--show")
 
 
 @contextmanager
 def running(box, *arguments, first="true"):
     """Yield a run and its command's PID. The command ends with its input."""
-    line = [PROGRAM, "run", *arguments, "--", "sh", "-c", f"{first} >&2; echo $$; exec cat"]
+    line = [PROGRAMS / "synapse-git", "run", *arguments, "--", "sh", "-c", f"{first} >&2; echo $$; exec cat"]
     pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
     with subprocess.Popen(line, cwd=box.cwd, env=box.env, text=True, **pipes) as process:
         yield process, int(process.stdout.readline())
@@ -24,12 +22,12 @@ def running(box, *arguments, first="true"):
 
 def test_a_failure_keeps_the_checkpoint_and_the_files_until_a_retry_succeeds(box, repo):
     draft = "echo draft >>src/a.py; synapse-git checkpoint --data 'tests next'; exit 7"
-    failed = box.run(PROGRAM, "run", "-t", "job", "src", "--", "sh", "-c", draft)
+    failed = box.synapse("run", "-t", "job", "src", "--", "sh", "-c", draft)
     assert failed.code == 7 and failed.err.endswith("no longer claimed: src/a.py\n")
     assert "unfinished in the last day: job" in box.synapse("status").out
 
-    assert box.run(PROGRAM, "run", "-t", "job", "--wait", "0", "src", *SHOW).json() == "tests next"
-    assert box.run(PROGRAM, "run", "-t", "job", "src", *SHOW).json() is None
+    assert box.synapse("run", "-t", "job", "--wait", "0", "src", *SHOW).json() == "tests next"
+    assert box.synapse("run", "-t", "job", "src", *SHOW).json() is None
     assert "job" not in box.synapse("status").out
 
 
@@ -42,7 +40,7 @@ def test_a_wrong_command_line_claims_nothing(place):
         ("src/a.py:10-20 -- true", 2, "without :10-20"),
         ("src/**/*.py -- true", 2, "synapse-git run --task wrong src -- true"),
     ):
-        ended = place.run(PROGRAM, "run", "-t", "wrong", *arguments.split())
+        ended = place.synapse("run", "-t", "wrong", *arguments.split())
         assert ended.code == status and hint in ended.err, ended.err
     assert "wrong" not in place.synapse("log").out
 
@@ -52,7 +50,7 @@ def test_the_commands_own_steps_do_not_end_its_task(box, repo):
     steps = """echo more >>src/a.py && git commit -qam step && synapse-git renew && synapse-git release --all &&
         ! synapse-git release && ! synapse-git handoff bob && ! synapse-git run src -- true &&
         synapse-git run docs -- true"""
-    ended = box.run(PROGRAM, "run", "src/a.py", "--", "sh", "-c", steps)
+    ended = box.synapse("run", "src/a.py", "--", "sh", "-c", steps)
     assert ended.code == 0 and "WAIT_CYCLE" in ended.err, ended.text
     assert not hub_client.claims(box.env)
 
@@ -81,4 +79,4 @@ def test_a_killed_run_frees_its_paths_and_keeps_its_checkpoint(box, repo):
     with running(box, "-t", "job", "src", first="synapse-git checkpoint --data 41") as (process, _):
         process.kill()
     until(lambda: not hub_client.claims(box.env))
-    assert box.run(PROGRAM, "run", "-t", "job", "src", *SHOW).json() == 41
+    assert box.synapse("run", "-t", "job", "src", *SHOW).json() == 41
