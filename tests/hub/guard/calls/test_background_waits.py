@@ -130,6 +130,19 @@ def test_a_wait_ends_with_its_holders_session_and_says_how_to_release(agents, op
     waiter.write(FILE)
 
 
+@pytest.mark.parametrize("options", [[], ["--shared"]])
+def test_a_takeover_ends_the_wait_of_the_predecessor(box, agents, options):
+    successor, waiter = agents
+    box.done("synapse-git", "claim", "src", *options, agent="ana")
+    waiter.write("early.txt")
+    wait = Wait(waiter, waiter.write(FILE, check=False).refusal)
+
+    successor.run(f"synapse-git adopt {waiter.name} --take-over", yes=True)
+
+    said = wait.output()
+    assert f"{successor.name} has taken over your task" in said and "finish your task" not in said
+
+
 def test_a_cleared_holder_counts_as_idle(box, agents):
     holder, waiter = agents
     holder.run("synapse-git claim src -t basket")
@@ -198,6 +211,14 @@ def test_a_refused_claim_is_repeated_with_its_options(box, agents):
     assert "exit 0" in wait.output()
     (claim,) = box.synapse("status", "--json").json()["claims"]
     assert (claim["task_id"], claim["paths"], claim["note"]) == ("mine", ["src/new file.py"], "my part")
+
+
+def test_a_wait_for_a_task_ends_with_its_holders_session_too(agents):
+    holder, waiter = agents
+    holder.run("synapse-git claim src -t basket")
+    wait = Wait(waiter, waiter.run("synapse-git claim src -t mine", check=False).result.err)
+    holder.exit()
+    assert "has ended. To release its claim" in wait.output()
 
 
 def test_the_wait_also_holds_behind_a_claim_for_all_worktrees(box, agents):

@@ -87,10 +87,17 @@ def test_codex_is_woken_once_after_a_restart_and_goes_on_in_the_same_turn(box, c
     assert len(queued.read_text().splitlines()) == 1
 
 
-def test_the_wait_of_codex_ends_with_its_session(box, codex):
+@pytest.mark.parametrize("end", ["exit", "takeover"])
+def test_the_wait_of_codex_ends_with_its_session_or_its_task(box, codex, end):
+    codex.write("early.txt")
     codex.dry_run(printed_wait(codex))
     until(lambda: waits(box))
-    codex.end_session()
+    codex.event("Stop")
+    if end == "exit":
+        codex.end_session()
+    else:
+        box.done("synapse-git", "agents", "install", "claude")
+        attended(box).run(f"synapse-git adopt {codex.name} --take-over", yes=True)
     until(lambda: not waits(box))
     box.done("synapse-git", "release", agent="ana")
     box.done("synapse-git", "claim", FILE, agent="ben")
