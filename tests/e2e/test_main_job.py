@@ -5,6 +5,7 @@ import pytest
 from tests.hub.watch import watching
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
+from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.quick
@@ -52,3 +53,13 @@ def test_an_agent_may_discard_only_its_own_work(box, repo):
     agent.write("draft.py")
     agent.run("rm draft.py")
     assert not (repo / "draft.py").exists()
+
+
+def test_a_run_holds_its_paths_until_its_command_ends(box, repo):
+    run = (PROGRAMS / "synapse-git", "run", "-t", "login", "src", "--")
+    box.write("src/a.py")
+    script = "synapse-git checkpoint --data 'tests next'; SYNAPSE_AGENT=ben git commit -qam change || exit 7"
+    failed = box.run(*run, "sh", "-c", script)
+    assert failed.code == 7 and "SCOPE_CONFLICT" in failed.err
+    assert box.git("commit", "-qam", "change", agent="ben").code == 0
+    assert "tests next" in box.done(*run, "synapse-git", "checkpoint", "--show")
