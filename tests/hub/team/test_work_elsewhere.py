@@ -1,0 +1,40 @@
+"""What `claim` and `conflicts` say about the unmerged work of other machines."""
+
+from __future__ import annotations
+
+from synapse_git.base.errors import EXIT_CHECKOUT
+from tests.hub.team.hosts import switch
+from tests.support.waiting import until
+
+REPORTED_S = 40
+
+
+def test_a_team_without_outlines_is_not_said_to_merge_cleanly(team):
+    owner, member = team
+    for host in team:
+        host.write("src/a.py", f"by {host.name}\n")
+        found = host.synapse("conflicts", "--all-hosts")
+        assert found.code == EXIT_CHECKOUT and "cleanly" not in found.out and "shares no outlines" in found.err
+    assert member.synapse("conflicts").code == 0
+    owner.done("bash", "-c", found.err[found.err.index("synapse-git team init") :])
+    until(lambda: member.synapse("conflicts", "--all-hosts").code == 1, REPORTED_S)
+
+
+def test_a_claim_names_a_colleagues_newer_version_until_it_is_merged(team):
+    a, b = team
+    a.done("git", "switch", "-qc", "blue")
+    assert a.commit("art/Logo.png", "ana").code == 0
+    a.done("git", "push", "-qu", "origin", "blue")
+    switch(a, "warn")
+
+    def notes(*paths):
+        claimed = b.synapse("claim", "-t", "round", *paths)
+        assert claimed.code == 0, claimed.text
+        return claimed.err
+
+    newer = "branch blue on a has a newer version of art/Logo.png"
+    until(lambda: newer in notes("art/Logo.png"), REPORTED_S)
+    assert newer in notes("art", "src")
+    assert "newer" not in notes("art/other.png", "src")
+    b.done("git", "pull", "-q", "--ff-only", "origin", "blue")
+    assert "newer" not in notes("art")
