@@ -42,6 +42,7 @@ class Identity(msgspec.Struct, frozen=True):
         """For a listener that shows this certificate. Reads both files."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
+        context.num_tickets = 0  # no hub resumes a session, and each heartbeat of a member pays for a handshake
         context.load_cert_chain(os.path.join(self.directory, CERTIFICATE_FILE), os.path.join(self.directory, KEY_FILE))
         return context
 
