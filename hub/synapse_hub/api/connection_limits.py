@@ -27,6 +27,8 @@ from synapse_hub.api.requests import PEER, SOCKET
 # A stream of paths may be longer than other bodies, as long as it moves on, but not go on for ever.
 _STREAM_DEADLINE_SECONDS = 20.0
 _LEAST_PROGRESS_BYTES = 8192
+# A stream to a slow reader pauses with this much unsent. The default for TLS is eight times as much.
+_WRITE_BUFFER_BYTES = 64 << 10
 
 
 class _Corked:
@@ -85,6 +87,7 @@ class BoundedProtocol(HttpToolsProtocol):
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # never another kind
         super().connection_made(transport)
+        transport.set_write_buffer_limits(_WRITE_BUFFER_BYTES)
         self._uid = _asker(transport)
         self._socket = transport.get_extra_info("socket")
         self._corked = _Corked(transport, self.loop)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from typing import Generic, TypeVar
 
 Key = TypeVar("Key")
@@ -12,22 +11,22 @@ class ChangeLog(Generic[Key]):
     """A compacted log: it has each key once, at the revision of its last change."""
 
     def __init__(self) -> None:
-        self._revisions: OrderedDict[Key, int] = OrderedDict()
+        self._revisions: dict[Key, int] = {}
 
     def __len__(self) -> int:
         return len(self._revisions)
 
     def add(self, key: Key, revision: int) -> None:
         """Record a change. ``revision`` must not be lower than any before it."""
+        self._revisions.pop(key, None)
         self._revisions[key] = revision
-        self._revisions.move_to_end(key)
 
     def remove(self, key: Key) -> None:
         del self._revisions[key]
 
     def drop_oldest(self) -> int:
         """Drop the oldest change, and return its revision."""
-        return self._revisions.popitem(last=False)[1]
+        return self._revisions.pop(next(iter(self._revisions)))
 
     def since(self, revision: int) -> list[tuple[Key, int]]:
         """List the keys that changed after ``revision``, each with its own, oldest first."""

@@ -14,6 +14,8 @@ from collections import Counter
 from collections.abc import AsyncGenerator, Iterator, Sequence
 from dataclasses import dataclass, field
 
+import msgspec
+
 from synapse_git.base.constants import FEED_IDLE_SECONDS
 from synapse_hub.core.events import Event
 from synapse_hub.core.state import State
@@ -23,11 +25,12 @@ from synapse_hub.team.feed_lines import Outlines, Snapshot, UpTo, encode_line
 from synapse_hub.team.membership import Membership
 from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.team.outline_relay import OutlineRelay, RelayPosition
+from synapse_hub.team.pacer import Pacer
 from synapse_hub.writer import Hub
 
 _PAGE_BYTES = 64 << 10
-# The event loop serves requests after this many pages, however many peers wait for one.
-_PAGES_AT_ONCE = 8
+# Between two batches with outlines, to whichever peers. A full one takes about a third of this to send.
+_OUTLINES_PAUSE_S = 0.002
 # Changes are batched for this long. It grows with the team, since each batch costs a write to each peer.
 _BATCH_S = 0.03
 _BATCH_PER_PEER_S = 0.0005
@@ -77,7 +80,9 @@ class Feed:
         self._process_id = secrets.token_hex(8)
         self._streams: set[asyncio.Event] = set()
         self._is_waking = False
-        self._turns = asyncio.Semaphore(_PAGES_AT_ONCE)
+        self._timer: asyncio.TimerHandle | None = None
+        self._pacer = Pacer(_OUTLINES_PAUSE_S)
+        self._paging = asyncio.Lock()
         self._closed = False
         # How many feeds are open to each peer.
         self.connections = Counter[str]()
@@ -91,13 +96,19 @@ class Feed:
         """Claims, outlines or the team have changed: send a batch soon."""
         if self._streams and not self._is_waking:
             self._is_waking = True
-            delay_s = _BATCH_S + _BATCH_PER_PEER_S * len(self._streams)
-            asyncio.get_running_loop().call_later(delay_s, self._wake_streams)
+            self._wake_after(_BATCH_S + _BATCH_PER_PEER_S * len(self._streams))
+
+    def _wake_after(self, delay_s: float) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer = asyncio.get_running_loop().call_later(delay_s, self._wake_streams)
 
     def _wake_streams(self) -> None:
         self._is_waking = False
         for news in self._streams:
             news.set()
+        if self._streams:
+            self._wake_after(FEED_IDLE_SECONDS)  # the keep-alive
 
     def close(self) -> None:
         """End all streams, since the hub stops."""
@@ -115,30 +126,31 @@ class Feed:
         """The lines for ``peer``, until it leaves the team or goes away. A slow peer pauses only its own stream."""
         listener, news = self.listen(self._hub.state, cursor), asyncio.Event()
         self._streams.add(news)
+        if len(self._streams) == 1:
+            self._wake_streams()
         self.connections[peer] += 1
         try:
-            await self._take_turn()
             while not self._closed and peer in self._team.peers:
                 news.clear()
-                lines = self.batch(peer, listener)
+                self._outlines.log_changes()
+                with_outlines = self._outlines.has_updates(listener.outlines) and self._pacer.take_turn(news)
+                lines = self.batch(peer, listener, with_outlines=with_outlines)
                 while page := _next_page(lines):
                     if self._hub.behind:
                         return  # the hub that leads now tells it
                     yield page
                     if len(page) >= _PAGE_BYTES:
-                        await self._take_turn()
-                if listener.outlines.revision >= self._outlines.revision:
-                    await _wait_for(news)
-                await self._take_turn()
+                        async with self._paging:  # one more page in each round of the loop, however many wait
+                            await asyncio.sleep(0)
+                if listener.outlines.revision < self._outlines.revision:
+                    self._pacer.queue(news)
+                await news.wait()
         finally:
             self._streams.discard(news)
+            self._pacer.remove(news)
             self.connections[peer] -= 1
 
-    async def _take_turn(self) -> None:
-        async with self._turns:
-            await asyncio.sleep(0)
-
-    def batch(self, peer: str, listener: Listener) -> Iterator[bytes]:
+    def batch(self, peer: str, listener: Listener, *, with_outlines: bool = False) -> Iterator[bytes]:
         """The lines that ``peer`` has not been sent yet. The state is immutable, so this may take its time."""
         clock = self._hub.known_until()
         if self._claims.state.seq >= listener.state.seq:
@@ -166,8 +178,11 @@ class Feed:
         for letter in self._claims.letters(peer, state, listener.letters):
             listener.letters = letter.seq
             yield encode_line(letter)
-        for update in self._outlines.updates(peer, sharing.edits, listener.outlines):
-            yield encode_line(Outlines(update))
+        updates = self._outlines.member_lists(sharing.edits, listener.outlines)
+        if with_outlines:
+            updates += self._outlines.updates(peer, sharing.edits, listener.outlines)
+        for update in updates:
+            yield encode_line(Outlines(msgspec.Raw(msgspec.json.encode(update))))
         yield encode_line(self._end(listener, sharing, before))
 
     def _sharing(self, peer: str) -> _Sharing:
@@ -208,12 +223,3 @@ def _next_page(lines: Iterator[bytes]) -> bytes:
         if len(page) >= _PAGE_BYTES:
             break
     return bytes(page)
-
-
-async def _wait_for(news: asyncio.Event) -> None:
-    """Wait for news, or until a keep-alive is due."""
-    keep_alive = asyncio.get_running_loop().call_later(FEED_IDLE_SECONDS, news.set)
-    try:
-        await news.wait()
-    finally:
-        keep_alive.cancel()
