@@ -128,12 +128,12 @@ def report(rows: Sequence[Row]) -> str:
     for row in rows:
         sign = "≥" if row.at_least else "≤"
         met = "yes" if row.met else "**no**"
-        figures = f"{_figure(row.value)} {row.unit} | {_figure(row.floor)} {row.unit} | {row.ratio:.2f}"
+        figures = f"{figure(row.value)} {row.unit} | {figure(row.floor)} {row.unit} | {row.ratio:.2f}"
         verdict = "none |" if row.goal is None else f"{sign} {row.goal:g} | {met}"
         lines.append(f"| {row.what} | {figures} | {verdict} |")
     return "\n".join(lines)
 
 
-def _figure(value: float) -> str:
+def figure(value: float) -> str:
     """Three digits that matter, and no exponent."""
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"

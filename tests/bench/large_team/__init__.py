@@ -1,0 +1,1 @@
+"""What a large team costs its owner and a member."""

@@ -1,0 +1,1 @@
+"""Durable claims and guarded commits, beside other programs."""
