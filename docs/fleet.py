@@ -1,4 +1,4 @@
-"""Have Claude Code do several tasks at once in this checkout. Tasks with overlapping paths take turns."""
+"""Have Claude Code do several tasks at once in a clean checkout. Tasks with overlapping paths take turns."""
 
 import subprocess
 import sys

@@ -5,6 +5,7 @@ from contextlib import contextmanager
 
 from synapse_git.base import processes
 from synapse_git.client import hub_client
+from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
@@ -80,3 +81,10 @@ def test_a_killed_run_frees_its_paths_and_keeps_its_checkpoint(box, repo):
         process.kill()
     until(lambda: not hub_client.claims(box.env))
     assert box.synapse("run", "-t", "job", "src", *SHOW).json() == 41
+
+
+def test_the_shell_guard_sees_through_a_run(box, repo):
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    writer, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    writer.append("src/a.py")
+    assert "src/a.py" in other.run("synapse-git run -t tidy docs -- git checkout -- src", check=False).refusal

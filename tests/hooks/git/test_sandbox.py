@@ -65,7 +65,8 @@ def test_commands_work_or_name_the_setting_that_helps(box, repo):
 def test_a_command_keeps_its_name_although_the_hub_sees_another_pid(box, repo):
     """The hub looks for dead commands every two seconds."""
     status = f"{shlex.quote(str(PROGRAMS / 'synapse-git'))} status --json"
-    ended = allowed(_inside(box, f"synapse-git with runner -- sh -c {shlex.quote(f'sleep 2.3; {status}')}"))
+    holders = "synapse-git with runner -- synapse-git run src --"
+    ended = allowed(_inside(box, f"{holders} sh -c {shlex.quote(f'sleep 2.3; {status}')}"))
     assert "runner" in ended.out
     assert "runner" not in box.synapse("status", "--json").out
 
