@@ -144,9 +144,23 @@ def test_without_a_remote_workers_land_on_main_and_a_repeated_task_changes_nothi
 
 def test_a_task_is_done_again_if_another_has_put_its_edit_aside(box, repo):
     worker = Worker(box, "ana")
-    kill(worker.start_and_hang(0))
+    first = worker.start_and_hang(0)
+    second = box.run(*worker.command(2), cwd=worker.root)
+    kill(first)
+    assert second.code == 1 and "another worker uses this worktree" in second.err
     box.done("sh", SCRIPT, "move", "git mv src/a.py src/z.py", "src/a.py", "src/z.py", agent="ana", cwd=worker.root)
     worker.finish([0])
 
     assert_all_landed_once(box, "main", [0])
     assert (repo / "src/z.py").exists()
+
+
+def test_a_failed_tasks_ignored_and_unmerged_files_neither_land_nor_block_the_next(box, repo):
+    worker = Worker(box, "ana")
+    conflict = "echo 1 >src/a.py; git stash; echo 2 >src/a.py; git commit -am draft; git stash pop"
+    edit = f"echo secret >.gitignore; touch secret; {conflict}"
+    assert box.run("sh", SCRIPT, "bad", edit, "src", cwd=worker.root, env={"SYNAPSE_TASK": "bad"}).code == 1
+    assert box.synapse("status", "--json").json()["unfinished"] == ["bad"]  # it was claimed, despite the variable
+    worker.finish([0])
+
+    assert box.done("git", "show", "--format=", "--name-only", "main").split() == files_of(0)
