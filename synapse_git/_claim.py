@@ -6,6 +6,7 @@ a newer copy in a project's virtual environment would replace the user's hub and
 
 from __future__ import annotations
 
+import errno
 import json
 import math
 import os
@@ -13,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import threading
+import weakref
 from collections.abc import Sequence
 from typing import IO, Any, cast
 
@@ -47,7 +49,18 @@ class _OpenBlocks(threading.local):
         self.runs: list[str] = []
 
 
+def _close_pipes_in_child() -> None:
+    """A run learns of our death from its pipes, so a forked child must not keep them open."""
+    with open(os.devnull, "r+b") as null:
+        for process in _processes:
+            for pipe in (process.stdin, process.stdout):
+                if pipe and not pipe.closed:
+                    os.dup2(null.fileno(), pipe.fileno(), inheritable=False)
+
+
 _open_blocks = _OpenBlocks()
+_processes: weakref.WeakSet[subprocess.Popen[str]] = weakref.WeakSet()
+os.register_at_fork(after_in_child=_close_pipes_in_child)
 
 
 class Task:
@@ -88,6 +101,7 @@ class _Run:
         env = {**os.environ, "SYNAPSE_RUNS": " ".join([os.environ.get("SYNAPSE_RUNS", ""), *within])}
         self.process = _start([*self.program, "run", *arguments, "--", "/bin/sh", "-c", _HOLD], env)
         self.output = cast(IO[str], self.process.stdout)
+        _processes.add(self.process)
 
     def wait_for_grant(self) -> Task:
         """Block until the task is held. Raises: Busy, Error."""
@@ -220,6 +234,8 @@ def _start(words: Sequence[str], env: dict[str, str]) -> subprocess.Popen[str]:
     try:
         return subprocess.Popen(words, env=env, stdin=pipe, stdout=pipe, encoding="utf-8", start_new_session=True)
     except OSError as error:
+        if error.errno == errno.E2BIG:
+            raise Error("a checkpoint is at most 64 KiB. Save the name of a file instead", "TOO_LARGE") from None
         raise Error(f"cannot run {words[0]}: {error.strerror}") from error
 
 

@@ -89,7 +89,7 @@ class State(msgspec.Struct, frozen=True):
         Work moves the end of a lease only once some of it has run, so before that it may have been seen a moment ago. A
         session that ended since tells more.
         """
-        if claim.owner in self.names.live:
+        if claim.owner in self.names.live or claim.revoked:  # a revocation moves the end too
             return 0.0
         moved_at = claim.lease_expires_at - claim.ttl_s
         since = moved_at + (1 - constants.EXTEND_BELOW_SHARE) * claim.ttl_s

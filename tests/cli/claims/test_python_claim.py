@@ -25,6 +25,13 @@ with pytest.raises(synapse_git.Lost), synapse_git.claim("src", task="job") as la
         assert retry.load() is None
     print("the retry has finished")
 """
+FORKS_AND_DIES = """
+import os, sys, synapse_git
+with synapse_git.claim("src"):
+    if not os.fork():
+        sys.stdin.read()
+    os.kill(os.getpid(), 9)
+"""
 STAND_IN = """#!/bin/sh
 for folder in $(echo "${2##*:}" | tr -d ,); do echo $SYNAPSE_TASK >>$folder/done; done
 [ $SYNAPSE_TASK != search ]
@@ -59,6 +66,13 @@ def test_a_program_that_is_killed_while_it_waits_leaves_no_process(box, repo):
         program.kill()
         _, said = program.communicate(timeout=30)  # its run has the same pipe
     assert b"waiting for ana" in said
+
+
+def test_a_forked_child_does_not_keep_a_killed_programs_claim(box, repo):
+    line = [sys.executable, "-c", FORKS_AND_DIES]
+    with subprocess.Popen(line, cwd=repo, env=box.env, stdin=subprocess.PIPE) as program:
+        assert program.wait(60) == -9
+        box.done("synapse-git", "claim", "src", "--wait", "30")
 
 
 def test_a_missing_or_older_program_is_an_error_with_the_fix(tmp_path, monkeypatch):

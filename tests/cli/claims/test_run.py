@@ -1,7 +1,13 @@
 """``run`` holds a claim for as long as its command runs."""
 
+import os
+import signal
 import subprocess
+import sys
 from contextlib import contextmanager
+
+import psutil
+import pytest
 
 from synapse_git.base import processes
 from synapse_git.client import hub_client
@@ -17,7 +23,7 @@ def running(box, *arguments, first="true"):
     """Yield a run and its command's PID. The command ends with its input."""
     line = [PROGRAMS / "synapse-git", "run", *arguments, "--", "sh", "-c", f"{first} >&2; echo $$; exec cat"]
     pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
-    with subprocess.Popen(line, cwd=box.cwd, env=box.env, text=True, **pipes) as process:
+    with subprocess.Popen(line, cwd=box.cwd, env=box.env, text=True, start_new_session=True, **pipes) as process:
         yield process, int(process.stdout.readline())
 
 
@@ -50,7 +56,7 @@ def test_the_commands_own_steps_do_not_end_its_task(box, repo):
     box.done("git", "config", "synapse.guard.releaseOn", "commit")
     steps = """echo more >>src/a.py && git commit -qam step && synapse-git renew && synapse-git release --all &&
         ! synapse-git release && ! synapse-git handoff bob && ! synapse-git run src -- true &&
-        synapse-git run docs -- true"""
+        synapse-git run docs -- true && ! synapse-git claim docs -t $SYNAPSE_TASK"""
     ended = box.synapse("run", "src/a.py", "--", "sh", "-c", steps)
     assert ended.code == 0 and "WAIT_CYCLE" in ended.err, ended.text
     assert not hub_client.claims(box.env)
@@ -77,9 +83,10 @@ def test_a_lost_task_stops_even_a_command_that_ignores_sigterm(box, repo):
 
 
 def test_a_killed_run_frees_its_paths_and_keeps_its_checkpoint(box, repo):
-    with running(box, "-t", "job", "src", first="synapse-git checkpoint --data 41") as (process, _):
+    with running(box, "-t", "job", "src", first="trap '' TERM; synapse-git checkpoint --data 41") as (process, command):
         process.kill()
-    until(lambda: not hub_client.claims(box.env))
+        until(lambda: not hub_client.claims(box.env), 60)
+        assert not processes.is_running(command, "")
     assert box.synapse("run", "-t", "job", "src", *SHOW).json() == 41
 
 
@@ -88,3 +95,34 @@ def test_the_shell_guard_sees_through_a_run(box, repo):
     writer, other = SimulatedAgent.started(box), SimulatedAgent.started(box)
     writer.append("src/a.py")
     assert "src/a.py" in other.run("synapse-git run -t tidy docs -- git checkout -- src", check=False).refusal
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets a process adopt orphans")
+def test_no_worker_outlives_a_failure_or_a_killed_supervisor(place):
+    failed = place.synapse("run", "src", "--", "sh", "-c", "sleep 60 >/dev/null 2>&1 & echo $!; exit 1")
+    assert not processes.is_running(int(failed.out), "")
+    with running(place, "src", first="sleep 60 & true") as (process, command):
+        (worker,) = psutil.Process(command).children()
+        psutil.Process(command).parent().kill()
+        assert process.wait(30) == 137
+    until(lambda: not processes.is_running(worker.pid, ""))
+
+
+def test_an_interrupted_run_is_unfinished_and_ctrl_c_reaches_its_shell(place):
+    graceful = "trap 'synapse-git checkpoint --data half; exit 0' TERM; sleep 60 & echo $$; wait"
+    with running(place, "-t", "job", "src", first=graceful) as (process, _):
+        process.terminate()
+        assert process.wait(30) == 0
+    with running(place, "-t", "job", "src") as (process, _):
+        os.killpg(process.pid, signal.SIGINT)
+        assert process.wait(30) == -signal.SIGINT
+    assert place.synapse("run", "-t", "job", "--wait", "0", "src", *SHOW).json() == "half"
+
+
+def test_the_printed_wait_claims_what_was_typed(place):
+    place.done("synapse-git", "claim", "--shared", "src", agent="ana")
+    refused = place.synapse("claim", "-C", "src", "a.py", "../docs", "--shared", "-t", "search", "--agent", "bob")
+    place.done("synapse-git", "release", agent="ana")
+    place.done("sh", "-c", refused.err.partition("or wait: ")[2])
+    (claim,) = hub_client.claims(place.env, agent="bob", task_id="search")
+    assert (claim["worktree"], claim["paths"]) == ("", ["docs", "src/a.py"])
