@@ -46,7 +46,7 @@ def require_no_guess(call: UndoCall, request: Request, plan: Outcome) -> None:
 
 
 def _heading(report: UndoReport) -> str:
-    return f"Nothing was changed: {report.subject} needs your decision."
+    return f"Nothing was changed: undoing {report.subject} needs your decision."
 
 
 def mention_commands(call: UndoCall, request: Request, outcome: Outcome) -> None:
