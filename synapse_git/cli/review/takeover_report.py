@@ -23,12 +23,16 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
         for request in answer["requests"]:
             output.result(f"  {_quoted(request)}")
     else:
-        output.result("Its requests were not kept. If the task is not clear, ask the user.")
+        output.result("Its requests were not kept, or were undone. If the task is not clear, ask the user.")
     if files:
         output.result(f"Its uncommitted changes are yours to edit and commit: {output.listed(files, most=_MAX_FILES)}")
         output.result(f"  To see them: {context.typed('diff ' + texts.shell_operand(answer['to']))}")
     else:
-        output.result("It has no uncommitted changes left here.")
+        output.result("No further uncommitted changes have passed to you.")
+    if stashed := [repo_paths.from_wire(path) for path in answer["stashed"]]:
+        output.result(
+            f"It has stashed work in {output.listed(stashed)}. See `git stash list`, and use `git stash apply`."
+        )
     for task in answer["tasks"]:
         output.result(f"You hold task {texts.said(task['task_id'])} ({output.paths(task)}). Release it at the end.")
         _show_checkpoint(task)

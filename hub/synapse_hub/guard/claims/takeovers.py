@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import os
+from collections.abc import Sequence
 from typing import Any
 
-from synapse_git.agents import agent_tasks, pending_calls
-from synapse_git.base import texts
+from synapse_git.agents import agent_tasks, ended_holders, pending_calls
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
+from synapse_git.changes.turns import undone, whereabouts
 from synapse_git.changes.work.adoption import TakenOver
-from synapse_git.changes.work.checkout_work import is_called
-from synapse_git.history.storage import activity, turn_ends
+from synapse_git.changes.work.checkout_work import by, is_called
+from synapse_git.history.storage import activity, turn_ends, turns
+from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core import notices
@@ -52,21 +56,40 @@ class Takeovers:
         held = self._held(here, name)
         moved, freed = self._move_claims(here, name, successor)
         files = self._handoffs.pass_lines(here, name, successor)
-        session = self._sessions.get(name)
-        if not (held or files or (session and here.root in (*session.places, *session.made))):
-            fix = "Take over in its own checkout. To see where that is: synapse-git status --all"
-            raise Rejected("NOT_OWNER", f"{texts.said(name)} has no task in this checkout", fix)
         store = self._histories.of(here).store
+        if not held and not files:
+            self._check_place(here, store, name, successor)
         turn_ends.resume(store, name)  # its error no longer needs the person
         if files:
             activity.record(store, activity.Action.ADOPTION, actor, files, writer=name, to=successor)
         self._stop(name, successor)
         shows_requests = guard_settings.read(here).policy.show_task
-        requests = task.requests if task and shows_requests else ()
+        requests = _not_undone(store, name, task.requests) if task and shows_requests else ()
         if requests and (own := agent_tasks.of(env, successor)):
             # The successor may stop too, and "take over and finish it" would tell the next one nothing.
             agent_tasks.put(env, successor, own.with_requests([*requests, *own.requests[-1:]]))
-        return TakenOver(files, requests, moved, freed, self._expired(name))
+        return TakenOver(files, requests, moved, freed, self._expired(name), self._stashed(here, name))
+
+    def _check_place(self, here: Checkout, store: Store, name: str, successor: str) -> None:
+        """Refuse if the task of a session that has nothing in ``here`` is somewhere else. Raises: Rejected."""
+        task = agent_tasks.of(self._sessions.env, name)
+        if task and task.taken_by != successor and self._sessions.get(task.taken_by):
+            detail = f"{texts.said(task.taken_by)} has already taken over the task of {texts.said(name)}"
+            raise Rejected("NOT_OWNER", detail, ended_holders.takeover(task.taken_by))
+        session, detail = self._sessions.get(name), f"{texts.said(name)} has no task in this checkout"
+        roots = whereabouts.with_lines(store, here.common_dir, by(name))
+        if roots and os.path.realpath(here.root) not in roots:
+            raise Rejected("NOT_OWNER", detail, f"Its work is in {repo_paths.show(roots[0])}. Go there, and try again")
+        if not roots and not (session and here.root in (*session.places, *session.made)):
+            raise Rejected("NOT_OWNER", detail, "To see where it has worked: synapse-git status --all")
+
+    def _stashed(self, here: Checkout, name: str) -> list[str]:
+        """The files in which the predecessor's work is in the stash."""
+        recorder, paths = self._histories.of(here).checkout(here).recorder, set()
+        for stored in recorder.store.stashed_removals(recorder.id):
+            if any(map(by(name), stored.entry.owners)):
+                paths.add(stored.path)
+        return sorted(paths)
 
     def _held(self, here: Checkout, name: str) -> list[Claim]:
         """The claims of a session and its subagents here. Those of a running command stay with that command."""
@@ -118,3 +141,14 @@ class Takeovers:
             agent_tasks.put(env, name, task._replace(taken_by=successor))
         pending_calls.end_session(env, name)
         self._sessions.notices.add(name, f"synapse-git: {agent_tasks.taken_over(successor)}")
+
+
+def _not_undone(store: Store, name: str, requests: Sequence[str]) -> Sequence[str]:
+    """Leave out the requests whose turn the person has taken back. The successor must not do them again."""
+    by_prompt = {turn.prompt: turn for turn in turns.of(store, name)}
+    wanted = []
+    for request in requests:
+        turn = by_prompt.get(agent_tasks.summary(request))
+        if turn is None or not undone.is_surely_undone(store, turn):
+            wanted.append(request)
+    return wanted

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.agents.programs import program_of
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import texts
@@ -44,12 +45,15 @@ class TakeoverConsent:
         if name != top(name) or name == top(actor) or not (task or sessions.get(name)):
             detail = f"{shown} is not another agent's session on this machine"
             raise Rejected("NOT_OWNER", detail, "To see the sessions: synapse-git status")
-        if self._is_open(name) and (task is None or task.working):
+        if self._is_working(name, task):
             fix = "Leave its task to it. If it is stuck, ask the user to interrupt or close it, and then try again"
             raise Rejected("NOT_OWNER", f"{shown} is still working", fix)
         # A failed turn is not enough: a passing server error looks like a usage limit.
         if sessions.is_left_over([name], actor) and program_of(name) == program_of(actor):
-            return ""
+            earlier = sessions.get(name)
+            # Its prompts may be about any checkout in which it has been.
+            if not earlier or set(earlier.places) <= {*earlier.made, *sessions.places_of(top(actor))}:
+                return ""
         question = (
             f"{texts.said(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
             f"and reads the user's prompts to {shown}. {TAKING_YES}"
@@ -72,6 +76,15 @@ class TakeoverConsent:
         if sessions.has_hooks(holder) and self._is_open(top(holder)):
             taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
             self._require_yes(actor, f"{texts.said(actor)} would take {taken}, which is still open. {TAKING_YES}")
+
+    def _is_working(self, name: str, task: AgentTask | None) -> bool:
+        """An error stops subagents too, although no hook may say so."""
+        if not self._is_open(name):
+            return False
+        if task is None or task.working:
+            return True
+        states = [agent_tasks.of(self._sessions.env, subagent) for subagent in self._sessions.subagents_of(name)]
+        return not task.failed and any(state and state.working for state in states)
 
     def _is_open(self, name: str) -> bool:
         session = self._sessions.get(name)

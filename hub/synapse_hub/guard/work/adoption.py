@@ -11,7 +11,7 @@ from synapse_git.history.recording import relabel
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import FileSet
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 # In `Writer.inherited`. It is no session's id, so a resumed session does not take the lines back.
@@ -20,7 +20,13 @@ _ADOPTED = "adopted"
 
 def adopt(sessions: Sessions, watched: WatchedCheckout, request: Request) -> Outcome:
     """Raises: Rejected, if the actor may take none of the lines; CheckoutError."""
-    chosen, recorder = by(request.writer), watched.recorder
+    is_writers, recorder = by(request.writer), watched.recorder
+    handed = sessions.handed(request.writer)
+
+    def chosen(owner: Writer) -> bool:
+        """The person also means what was passed to the writer, as `diff` shows it."""
+        return is_writers(owner) or (not request.actor and is_writers(handed.writer(owner)))
+
     with watched.lock:
         watched.sync(thorough=True)
         # Ignored files are seldom meant, so they have to be named.
@@ -51,7 +57,7 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
     """
     if not request.actor:
         return PERSON if request.receiver == YOU else Writer((request.receiver,))
-    if sessions.handed(request.actor).successor(owner) not in ("", request.actor):
+    if sessions.handed(request.actor).successor(owner) not in ("", request.actor, top(request.actor)):
         return None
     if owner.how == "git" or not owner.agents:
         return None

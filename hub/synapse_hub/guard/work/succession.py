@@ -103,11 +103,12 @@ class Succession:
 
     def begin(self, agent: str, event: AgentEvent, home: Checkout) -> None:
         """A session starts or is resumed. It gets back the lines of its commits that another one has reset."""
-        history = self._histories.of(home)
+        history, session_id = self._histories.of(home), self._sessions.id_of(agent)
 
         def back(owner: Writer) -> Writer:
-            if owner.passed_to == agent:  # passed before it began: a later session with its name must not get them
-                owner = replace(owner, passed_to=self._sessions.id_of(agent) or agent)
+            if owner.passed_to == agent and session_id:
+                # They were handed to its name before it began. That counts only while the task is still its own.
+                owner = replace(owner, passed_to=session_id if self._ends.has_claims(agent) else "")
             is_own = bool(owner.inherited) and owner.inherited == event.session
             return replace(owner, agents=(agent,), inherited="") if is_own else owner
 
@@ -122,6 +123,8 @@ class Succession:
             self._ends.end_subagent(name, heir=session)
 
         def change(owner: Writer) -> Writer:
+            if owner.passed_to in finished:
+                owner = replace(owner, passed_to=self._sessions.id_of(session))
             if not any(name in finished for name in owner.agents):
                 return owner
             agents = tuple(sorted({session if name in finished else name for name in owner.agents}))

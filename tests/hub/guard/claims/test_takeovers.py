@@ -145,3 +145,42 @@ def test_a_task_that_the_last_release_handed_over_keeps_its_lines(box, tmp_path)
     assert box.synapse("status", "basket", "--json").json()["givers"][0]["owner"] == "claude-1"
     taker.run("synapse-git release basket && synapse-git commit -m basket")
     assert uncommitted(box) == []
+
+
+def test_a_request_outlasts_a_failed_session_without_uncommitted_work(box, repo, claude):
+    first = claude("first")
+    first.play_turn("remove the plums", ["echo unwanted >src/a.py"])
+    box.done("synapse-git", "undo")
+    first.event("UserPromptSubmit", prompt="add the pears")
+    first.event("StopFailure", error="rate_limit")
+    first.exit()
+    heir = claude("heir")
+    assert "adopt claude-1 --take-over" in heir.introductions[0]
+    report = heir.run(TAKE_OVER).text
+    assert "pears" in report
+    assert "plums" not in report
+
+
+def test_only_the_person_takes_passed_lines_from_a_working_successor(box, first, second, claude):
+    second.run("synapse-git release basket")
+    first.exit()
+    third = claude("third")
+    assert "already taken over" in third.run(TAKE_OVER, check=False).text
+    assert "NOT_OWNER" in third.run("synapse-git undo claude-1", check=False).text
+    box.done("synapse-git", "adopt", second.name, "--to", "you")
+    assert "+the basket" in box.done("synapse-git", "diff", "you")
+
+
+def test_a_withdrawn_handoff_gives_the_next_session_with_that_name_nothing(box, first, claude):
+    first.run("synapse-git handoff claude-2 -t basket && synapse-git release basket --force --reason mistake")
+    stranger = claude("stranger")
+    stranger.write("docs.txt")
+    stranger.run("synapse-git commit -m docs")
+    assert uncommitted(box) == ["notes.txt", "src/basket.txt"]
+
+
+def test_a_recipient_without_hooks_keeps_and_commits_the_passed_lines(box, first, claude):
+    first.run(f"synapse-git handoff bob -t basket && synapse-git handoff {claude('other').name}")
+    box.write("src/by_bob.txt", "the rest\n")
+    box.done("synapse-git", "commit", "-m", "basket", "--agent", "bob")
+    assert uncommitted(box) == ["notes.txt"]
