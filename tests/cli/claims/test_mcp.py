@@ -200,6 +200,13 @@ def test_a_server_acts_as_the_chat_that_calls_it(box, repo):
         assert first.begin_edit(repo / "src/a.py").ok
         assert not second.begin_edit(repo / "src/b.py").ok
         assert f"as {second.name} " in client.call("claim", paths=["docs"])
+        box.done("synapse-git", "claim", "lib/by_shell", "-t", "shell", agent=second.name)
+        client.call("claim", paths=["lib/by_tool"], task="tool")
+        client.call("release", paths=["lib"], task="tool")
+        assert is_free(box, "lib/by_tool")
+        client.call("release")
+        assert is_free(box, "docs")
+        assert not is_free(box, "lib/by_shell")
 
 
 def test_a_commit_keeps_a_named_task_and_spares_a_working_agent(box, repo):
