@@ -274,8 +274,9 @@ def _first_row(found: Intact, ours: Mark | None, exported: Mark | None, source: 
     """The new incarnation's first row. Its numbers jump far ahead, past any in lost events. Spec: INV-EF-1."""
     known = [mark for mark in (ours, exported) if mark]
     least = 0
-    if exported and (ours is None or ours.hub_id != exported.hub_id):
-        # Nothing here says how far that hub got, or an earlier restore of this export. No hub issues a number
+    is_on_new_disk = exported and (ours is None or ours.hub_id != exported.hub_id)
+    if is_on_new_disk or found.state.team.governed:
+        # Nothing here says how far that hub got, or a restore of it on another machine. No hub issues a number
         # each microsecond, so the time is above them all. It stays below 2**53, which JSON readers need.
         least = time.time_ns() // 1000
     incarnation = max([1, *(one.incarnation for one in known), *(row.incarnation for row in found.rows[-1:])]) + 1

@@ -77,6 +77,8 @@ def _files_to_restore(
     # A hub that still has its team knows of later joins and removals.
     is_intact = bool(present.namespaces) and contents.get(_KEY) == saved.get(_KEY)
     if is_intact and not journal:
+        if present.journal:  # a standby may lead by now
+            _check_database_is_empty(present, has_journal)
         return {}
     if not is_intact:
         contents = dict(saved)

@@ -87,7 +87,8 @@ class RollbackCheck:
             return True
         # What a process before this one wrote was there when this one began.
         reaches = self._hub.state.seq if stamp.life == self._life else self._hub.began_at
-        return stamp.incarnation == mark.incarnation and stamp.seq <= reaches
+        # Event numbers rise with each import. The incarnation may not, if an old backup is restored on a new disk.
+        return stamp.seq <= reaches
 
     def refusal(self, me: str) -> Refusal | None:
         """Why this hub, called ``me``, grants nothing in its teams, if that is so."""

@@ -129,6 +129,22 @@ def test_one_backup_that_is_restored_twice_issues_no_epoch_twice(tmp_path, saved
     assert epochs[0] < epochs[1] < 2**53
 
 
+def test_an_owner_that_comes_back_after_its_spare_issues_higher_epochs(team, tmp_path):
+    owner, _ = team
+    owner.done("synapse-git", "hub", "export", "owner.db", "--with-key")
+    owner.stop_hub()
+    on_spare = restore(tmp_path / "spare", owner.cwd / "owner.db")
+    owner.done("synapse-git", "hub", "import", "owner.db")
+    assert claim(owner, "later")["epoch"] > on_spare["events"]
+
+
+def test_an_intact_owner_does_not_replace_a_database_that_is_in_use(tmp_path, saved):
+    directory = str(tmp_path / "owner")
+    hub_config.write(directory, HubFile(id="a", namespaces={NAMESPACE: Namespace("a")}, journal="postgresql:///x"))
+    with pytest.raises(ArchiveError, match="still has a journal"):
+        backup.restore(directory, str(saved), "", has_journal=lambda url: True)
+
+
 def test_an_intact_owner_keeps_its_newer_settings(tmp_path, saved):
     newer = HubFile(id="a", namespaces={NAMESPACE: Namespace("a", edits="warn")})
     hub_config.write(str(tmp_path / "owner"), newer)

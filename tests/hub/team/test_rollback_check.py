@@ -170,6 +170,7 @@ def test_what_was_heard_of_another_journal_proves_nothing(tmp_path: Path) -> Non
         assert stamp is not None and stamp.seq > 0
         for other in (Stamp("0" * 8, "x", 1, 10**6), Stamp(stamp.hub_id, "x", 0, 10**6)):
             assert rollback.check("b", other.text())
+        assert rollback.check("b", Stamp(stamp.hub_id, "x", 3, 0).text()), "an old backup has a lower incarnation"
         assert not rollback.check("b", Stamp(stamp.hub_id, "x", 1, stamp.seq + 1).text())
         assert rollback.stamp() == ""
 
