@@ -248,7 +248,8 @@ def configured(app: ASGIApp) -> uvicorn.Config:
         server_header=False,
         date_header=False,
         proxy_headers=False,
-        timeout_keep_alive=30,
+        # Longer than a member keeps its connection for outlines.
+        timeout_keep_alive=50,
         # How long an open stream or request may hold up a stop.
         timeout_graceful_shutdown=2,
     )

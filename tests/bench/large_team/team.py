@@ -39,6 +39,8 @@ class Team:
                     await getattr(self, phase)()
             for feed in feeds:
                 feed.cancel()
+        for member in self._members:
+            member.close()
 
     # ---- the phases ----
 
