@@ -107,12 +107,12 @@ def fail_write(monkeypatch, side, number):
     """The hub's ``number``-th write of hub.toml fails, like a crash just before it."""
     write, counted = hub_config.write, []
 
-    def failing(directory, file):
+    def failing(directory, file, **options):
         if directory == side.directory:
             counted.append(file)
             if len(counted) == number:
                 raise OSError(5, "Input/output error")
-        write(directory, file)
+        write(directory, file, **options)
 
     monkeypatch.setattr(hub_config, "write", failing)
 
