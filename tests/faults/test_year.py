@@ -153,5 +153,5 @@ def test_a_year_of_use_stays_bounded(tmp_path: Path) -> None:
 @long_only
 def test_a_hub_that_never_compacts_is_caught(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its rows stay for ever."""
-    monkeypatch.setattr(Journal, "tidy", lambda _: False)
+    monkeypatch.setattr(Journal, "compact", lambda _: False)
     assert any("rows are kept" in found for found in findings(tmp_path, 150))
