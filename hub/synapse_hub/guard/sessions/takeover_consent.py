@@ -83,8 +83,10 @@ class TakeoverConsent:
             return False
         if task is None or task.working:
             return True
+        if task.failed:
+            return False
         states = [agent_tasks.of(self._sessions.env, subagent) for subagent in self._sessions.subagents_of(name)]
-        return not task.failed and any(state and state.working for state in states)
+        return any(state.working for state in filter(None, states))
 
     def _is_open(self, name: str) -> bool:
         session = self._sessions.get(name)
