@@ -59,7 +59,7 @@ GIVES_LIVE_TASKS_AWAY = breakage(
     "a live task is given away",
     (
         "hub/synapse_hub/core/grant_claim.py",
-        "if held and held.owner != command.agent:",
+        "if held and not is_same_holder(held, command.agent, command.process):",
         "if held and not held.owner:",
     ),
 )

@@ -37,7 +37,7 @@ BRIEF = breakage(
 NEVER_LOOKS = breakage(
     "a leader never learns that it was replaced",
     (STORE, "return boot_seconds() < self._until", "return self._term > 0"),
-    (STORE, "self._term = -1  # to lead again it begins a new term", "pass"),
+    (STORE, "self._term = -1  #", "pass  #"),
 )
 CLIENTS = 16
 _PATIENCE_S = 1.5
