@@ -24,8 +24,8 @@ _KEY = "identity.pem"
 _FILES = ("token", _KEY, "certificate.pem", hub_config.NAME)
 _IN_A_FILE = "file"
 
-HasJournal = Callable[[str], bool]
-"""Does the database at this URL have any event? Raises: StoreError, ValueError."""
+LastSeq = Callable[[str], int]
+"""Finds the number of the last event in the database at a URL, or 0. Raises: StoreError, ValueError."""
 
 
 def export(directory: str, target: str, *, with_key: bool) -> dict[str, Any]:
@@ -38,7 +38,7 @@ def export(directory: str, target: str, *, with_key: bool) -> dict[str, Any]:
     return export_and_repair.export(directory, target, saved) | {"with_key": _KEY in saved, "lacks": []}
 
 
-def restore(directory: str, source: str, journal: str, has_journal: HasJournal) -> dict[str, Any]:
+def restore(directory: str, source: str, journal: str, last_seq: LastSeq) -> dict[str, Any]:
     """Import ``source`` as `export_and_repair.restart` does, and the key and settings if it has them.
 
     ``journal``: a database's URL or ``file``, in place of the backup's setting; '' keeps that. The caller holds the
@@ -48,10 +48,11 @@ def restore(directory: str, source: str, journal: str, has_journal: HasJournal) 
         ArchiveError: nothing was changed.
     """
     saved = export_and_repair.attachments(source) if source else {}
-    if hub_config.NAME in saved:
-        saved = _files_to_restore(directory, saved, journal, has_journal)
-    elif journal:
-        raise ArchiveError("--journal needs a backup of a team, as from: synapse-git hub export FILE --with-key")
+    has_team = hub_config.NAME in saved
+    if has_team:
+        saved = _files_to_restore(directory, saved, journal, last_seq)
+    else:
+        saved = _settings_for_plain_import(directory, source, journal, last_seq)
 
     done = export_and_repair.restart(directory, source)
     for name in _FILES:
@@ -64,21 +65,40 @@ def restore(directory: str, source: str, journal: str, has_journal: HasJournal) 
     settings = _present_settings(directory)
     missing = [name for name in done.pop("teams") if name not in settings.namespaces]
     team = None
-    if hub_config.NAME in saved and settings.id:
+    if has_team and saved and settings.id:
         team = {"id": settings.id, "listen": str(settings.listen or ""), "peers": sorted(settings.peers)}
     return done | {"team": team, "missing_teams": missing}
 
 
-def _files_to_restore(
-    directory: str, saved: Mapping[str, bytes], journal: str, has_journal: HasJournal
-) -> dict[str, bytes]:
+def _settings_for_plain_import(directory: str, source: str, journal: str, last_seq: LastSeq) -> dict[str, bytes]:
+    """Check an import without a team against this hub's database, and return the files to write.
+
+    Raises: ArchiveError; HubFileBroken, if a broken ``hub.toml`` may name a database.
+    """
+    if b"postgres" in _read_files(directory).get(hub_config.NAME, b""):
+        hub_config.read(directory)
+    settings, contents = _present_settings(directory), {}
+    if journal:
+        if not settings.journal:
+            raise ArchiveError("--journal needs a backup of a team, as from: synapse-git hub export FILE --with-key")
+        settings = replace(settings, journal="" if journal == _IN_A_FILE else journal)
+        contents[hub_config.NAME] = hub_config.render(settings).encode()
+    if settings.journal:
+        # A repair keeps the intact part of this hub's copy, so only later events would be lost.
+        is_repair = not source and not journal
+        kept_seq = export_and_repair.verify(directory)["events"] if is_repair else 0
+        _check_database_is_empty(settings, last_seq, after_seq=kept_seq)
+    return contents
+
+
+def _files_to_restore(directory: str, saved: Mapping[str, bytes], journal: str, last_seq: LastSeq) -> dict[str, bytes]:
     """Check that the backup's team may come back here, and return the files to write. Raises: ArchiveError."""
     present, contents = _present_settings(directory), _read_files(directory)
     # A hub that still has its team knows of later joins and removals.
     is_intact = bool(present.namespaces) and contents.get(_KEY) == saved.get(_KEY)
     if is_intact and not journal:
         if present.journal:  # a standby may lead by now
-            _check_database_is_empty(present, has_journal)
+            _check_database_is_empty(present, last_seq)
         return {}
     if not is_intact:
         contents = dict(saved)
@@ -91,7 +111,7 @@ def _files_to_restore(
         settings = replace(settings, journal="" if journal == _IN_A_FILE else journal)
         contents[hub_config.NAME] = hub_config.render(settings).encode()
     if settings.journal:
-        _check_database_is_empty(settings, has_journal)
+        _check_database_is_empty(settings, last_seq)
     return contents
 
 
@@ -105,10 +125,10 @@ def _check_no_team_is_lost(present: HubFile, restored: HubFile) -> None:
             )
 
 
-def _check_database_is_empty(settings: HubFile, has_journal: HasJournal) -> None:
+def _check_database_is_empty(settings: HubFile, last_seq: LastSeq, after_seq: int = 0) -> None:
     """An imported journal replaces the database's at the next start, and that one may be newer."""
     try:
-        is_in_use = has_journal(settings.journal)
+        is_in_use = last_seq(settings.journal) > after_seq
     except (StoreError, ValueError) as error:
         raise ArchiveError(
             f"the journal cannot be restored to PostgreSQL: {error}. Nothing was changed. Create the database, "

@@ -117,7 +117,7 @@ def saved(tmp_path):
 
 def restore(directory, source):
     directory.mkdir(exist_ok=True)
-    return backup.restore(str(directory), str(source), "", has_journal=None)
+    return backup.restore(str(directory), str(source), "", last_seq=None)
 
 
 def test_one_backup_that_is_restored_twice_issues_no_epoch_twice(tmp_path, saved):
@@ -142,7 +142,7 @@ def test_an_intact_owner_does_not_replace_a_database_that_is_in_use(tmp_path, sa
     directory = str(tmp_path / "owner")
     hub_config.write(directory, HubFile(id="a", namespaces={NAMESPACE: Namespace("a")}, journal="postgresql:///x"))
     with pytest.raises(ArchiveError, match="still has a journal"):
-        backup.restore(directory, str(saved), "", has_journal=lambda url: True)
+        backup.restore(directory, str(saved), "", last_seq=lambda url: 1)
 
 
 def test_an_intact_owner_keeps_its_newer_settings(tmp_path, saved):
