@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import ipaddress
 import socket
 
@@ -31,6 +32,17 @@ def url_of(place: Place | None) -> str:
     if place is None or not place.port:
         return ""
     return urls_of(place)[0]
+
+
+def is_lost(address: str) -> bool:
+    """Is this numeric address no longer one of this machine's? A socket that is bound to it reports no error."""
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    try:
+        with socket.socket(family) as probe:
+            probe.bind((address, 0))
+    except OSError as error:
+        return error.errno == errno.EADDRNOTAVAIL
+    return False
 
 
 def _own_addresses(family: socket.AddressFamily) -> list[str]:

@@ -23,6 +23,7 @@ from synapse_hub.core.namespace_owners import Governed, Team, contested, in_tran
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.hub_config import Edits, HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import StoreError
+from synapse_hub.team import addresses
 from synapse_hub.team.invitations import Invitations
 from synapse_hub.team.joining import answers_at, with_entry
 from synapse_hub.team.peer_client import PeerClient, Unreachable
@@ -126,6 +127,9 @@ class Membership:
         self.invitations = Invitations(directory, owners, hub.now)
         # Where this hub listens, if that has changed since it started.
         self.new_url = ""
+        # Numeric addresses of this machine: that of the listener, and the one at which each peer last connected.
+        self.bound_to = ""
+        self.reached_at: dict[str, str] = {}
         # Held by whoever changes the file.
         self.lock = asyncio.Lock()
 
@@ -407,6 +411,10 @@ class Membership:
         return entry is not None and entry.owner == self.id and peer in entry.members
 
     # ---- keys and connections ----
+
+    def has_lost_address(self) -> bool:
+        """Was the listener for peers bound to an address that this machine no longer has? From any thread."""
+        return bool(self.bound_to) and addresses.is_lost(self.bound_to)
 
     def load_identity(self) -> Identity:
         """This hub's key and certificate. The first call reads or makes them. Raises: OSError, ValueError."""
