@@ -7,10 +7,13 @@ from collections.abc import Sequence
 from functools import partial
 
 from synapse_git.agents import agent_names
+from synapse_git.base.bounded import trim
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.core.commands import ExtendLeases
 from synapse_hub.core.foreign_edits import Finding, Place, Seen, claims_at, evidence, find
 from synapse_hub.service.services import Services
+
+_MAX_AHEAD_OF_FEED = 1000
 
 
 async def judge(
@@ -43,6 +46,10 @@ async def judge(
             findings.append(finding)
             if not finding.foreign and finding.claim.wants_extension(now):
                 services.forwarder.keep_alive(finding.claim.owner)
+        for seen in changes:
+            if settled and not cache.of_others(namespace, worktree, seen.path, now):
+                services.checkouts.ahead_of_feed[namespace, worktree, seen.path] = seen
+        trim(services.checkouts.ahead_of_feed, _MAX_AHEAD_OF_FEED)
     foreign = [one for one in findings if one.foreign]
     paths = {one.seen.path for one in foreign if not one.may_be_own}
     for one in changes:
@@ -51,6 +58,24 @@ async def judge(
         await services.transact(record)
         services.reports.send_soon()
     return foreign
+
+
+async def judge_late_claims(services: Services) -> None:
+    """Judge edits again whose files a colleague had claimed before the feed said so."""
+    edits, now = services.checkouts.ahead_of_feed, services.hub.now()
+    claimed: dict[tuple[str, str], list[Seen]] = {}
+    for key, seen in list(edits.items()):
+        namespace, worktree, path = key
+        granting = services.team.resolve(namespace)
+        if granting.kind == "remote":
+            cache = services.leases.of(granting.owner)
+            if cache.of_others(namespace, worktree, path, now):
+                claimed.setdefault((namespace, worktree), []).append(seen)
+            elif not cache.is_complete_until(seen.at):
+                continue
+        del edits[key]
+    for (namespace, worktree), changes in claimed.items():
+        await judge(services, namespace, worktree, changes)
 
 
 def _edits_unannounced(services: Services, holder: str) -> bool:

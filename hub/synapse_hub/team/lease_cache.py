@@ -269,6 +269,10 @@ class OwnerClaims:
         """Has the owner said, since this process started, whether the task is held?"""
         return self._told_at is not None or self._was_dismissed or task in self._index.by_task
 
+    def is_complete_until(self, wall: float) -> bool:
+        """Has the feed brought every claim that was granted before this time of the wall clock?"""
+        return self._told_at is not None and self._told_at.wall >= wall
+
     def all(self, now: float) -> Iterator[CachedClaim]:
         """What anybody holds."""
         return (one for one in self._index.by_task.values() if one.claim and one.claim.live(now))
@@ -291,6 +295,16 @@ class OwnerClaims:
         """Does another machine hold ``path``, or anybody something inside it?"""
         is_held = bool(self.of_others(namespace, worktree, path, now))
         return is_held or self._index.has_beneath(namespace, worktree, path)
+
+    def others_near(self, namespace: str, worktree: str, paths: Iterable[str], now: float) -> list[Claim]:
+        """Claims of other machines, among them all that overlap ``paths``."""
+        found = {}
+        for path in paths:
+            if self._index.has_beneath(namespace, worktree, path):  # the index only counts those
+                return [cached.claim for cached in self.all(now) if cached.claim and cached.host != self._me]
+            for claim in self.of_others(namespace, worktree, path, now):
+                found[claim.key] = claim
+        return [*found.values()]
 
     def covers(self, agent: str, namespace: str, worktree: str, path: str, now: Moment) -> bool:
         """May ``agent`` change ``path`` without another question to the owner?"""
