@@ -91,7 +91,7 @@ class State(msgspec.Struct, frozen=True):
         """
         if claim.owner in self.names.live or claim.revoked:  # a revocation moves the end too
             return 0.0
-        moved_at = claim.lease_expires_at - claim.ttl_s
+        moved_at = max(claim.lease_expires_at - claim.ttl_s, claim.granted_at)  # a tentative lease is shorter
         since = moved_at + (1 - constants.EXTEND_BELOW_SHARE) * claim.ttl_s
         disconnected = self.names.absent.get(claim.owner)
         if disconnected and disconnected[0] >= moved_at:

@@ -266,7 +266,8 @@ class MachineClaims:
         """Start a request for each end or handoff that is not confirmed yet."""
         for key, record in self._records.items():
             if (record.finished or record.heir) and key not in self._sending:
-                self._sending[key] = asyncio.create_task(self._send(key)), time.monotonic() + _CONFIRM_S
+                wait_s = 0.0 if self._forwarder.contact.is_away(record.granted_by) else _CONFIRM_S
+                self._sending[key] = asyncio.create_task(self._send(key)), time.monotonic() + wait_s
 
     async def _send(self, key: TaskKey) -> None:
         try:
