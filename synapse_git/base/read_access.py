@@ -67,7 +67,7 @@ class ReadAccess:
 
     @property
     def fix(self) -> str:
-        return texts.OUTSIDE_SANDBOX if self.in_sandbox else "Check the permissions, also of the directories above"
+        return texts.outside_sandbox() if self.in_sandbox else "Check the permissions, also of the directories above"
 
     def _is_masked(self, root: str, full: str) -> bool:
         worktree, file = self._locate(root), self._locate(full)

@@ -29,6 +29,6 @@ def port(context: Context, name: str | None) -> None:
         number = ports.port_of(context.checkout.outer.git_dir, name or "", context.env)
     except OSError as error:
         is_denied = error.errno in (errno.EROFS, errno.EACCES, errno.EPERM)
-        fix = f". Once it is assigned, a sandbox can read it. {texts.OUTSIDE_SANDBOX}" if is_denied else ""
+        fix = f". Once it is assigned, a sandbox can read it. {texts.outside_sandbox()}" if is_denied else ""
         raise CheckoutError(f"a new port cannot be recorded: {error}{fix}") from error
     context.answer({"port": number, "name": name}, str(number))

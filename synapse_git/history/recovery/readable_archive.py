@@ -40,7 +40,7 @@ class ReadableArchive(Archive):
         self._access.check(version.root, version.path)
         if self._access.in_sandbox and not os.path.lexists(version.full) and self._may_be_a_secret(version.path):
             raise CheckoutError(
-                f"it is an ignored file that no agent deleted, and this sandbox may deny it. {texts.OUTSIDE_SANDBOX}"
+                f"it is an ignored file that no agent deleted, and this sandbox may deny it. {texts.outside_sandbox()}"
             )
         return version.load()
 

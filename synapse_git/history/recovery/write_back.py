@@ -114,5 +114,5 @@ def _kept_by_the_hub(store: Store, root: str, path: str, standing: Snapshot) -> 
     status = ["status", "--porcelain", "--ignored", "--untracked-files=all", "--", *uncommitted.specs([path])]
     if state or uncommitted.ask(root, status):
         name = repo_paths.show(path)
-        raise CheckoutError(f"no copy of the present {name} can be kept from here. {texts.OUTSIDE_SANDBOX}")
+        raise CheckoutError(f"no copy of the present {name} can be kept from here. {texts.outside_sandbox()}")
     return 0.0

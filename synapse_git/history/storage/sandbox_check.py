@@ -13,4 +13,4 @@ def check_not_hidden(env: Mapping[str, str], common_dir: str) -> None:
     """A Linux sandbox shows a denied history as an empty, writable directory. Raises: CheckoutError."""
     folder = location.folder(env, common_dir)
     if not location.exists(folder) and read_access.ReadAccess(env, common_dir).in_sandbox:
-        raise CheckoutError(f"the edit history in {folder} is missing or hidden here. {texts.OUTSIDE_SANDBOX}")
+        raise CheckoutError(f"the edit history in {folder} is missing or hidden here. {texts.outside_sandbox()}")

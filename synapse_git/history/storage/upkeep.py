@@ -102,7 +102,7 @@ def forget(store: Store, within: str) -> Forgotten:
     A file that is still there is copied again when it next changes.
     """
     if not store.writable:
-        raise HistoryError(f"the edit history in {store.folder} is read-only here. {texts.OUTSIDE_SANDBOX}")
+        raise HistoryError(f"the edit history in {store.folder} is read-only here. {texts.outside_sandbox()}")
     began = time.time()
     paths, blobs = set[str](), set[str]()
     with store.transaction():

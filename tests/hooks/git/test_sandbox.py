@@ -10,6 +10,7 @@ import time
 import pytest
 
 from synapse_git.client import hook_protocol, hub_client
+from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS
 from tests.support.hooking import allowed, claim, refused
 
@@ -71,9 +72,45 @@ def test_a_command_keeps_its_name_although_the_hub_sees_another_pid(box, repo):
     assert "runner" not in box.synapse("status", "--json").out
 
 
+@pytest.fixture
+def codex(box):
+    """With a hub of its own, since a test makes a team."""
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    return SimulatedAgent.started(box, program="codex")
+
+
+def _in_codex(box, codex, line, announced=None):
+    """Run a call as Codex does, with a read-only git dir."""
+    enter = f"mount --bind .git .git && mount -o remount,ro,bind .git && export CODEX_THREAD_ID={codex.session}"
+    words = (*_sandbox(box), "sh", "-c", f"{enter} && {line}")
+    return codex.call("Bash", {"command": announced or line}, lambda: box.run(*words), check=False).result
+
+
+@needs_namespaces
+def test_codex_claims_only_in_a_call_that_names_the_command_and_while_the_relay_is_on(box, codex):
+    allowed(_in_codex(box, codex, "synapse-git claim src/a.py -t one && synapse-git checkpoint --data 1"))
+    assert _in_codex(box, codex, "synapse-git claim src/b.py -t two", announced="make -C ~/synapse-git/tests").code
+    box.done("git", "config", "synapse.agents.relay", "false")
+    assert "escalated" in _in_codex(box, codex, "synapse-git claim src/b.py -t two").err
+    [held] = box.synapse("status", "--json").json()["claims"]
+    assert (held["owner"], held["paths"]) == (codex.name, ["src/a.py"])
+
+
+@needs_namespaces
+def test_in_a_team_codex_claims_but_sends_no_text(box, codex):
+    box.done("git", "remote", "add", "origin", "https://example.invalid/acme/api")
+    box.done("synapse-git", "team", "init", "acme/api", "--listen", "127.0.0.1:0")
+    allowed(_in_codex(box, codex, "synapse-git claim src/a.py -t one"))
+    for line in ("send --to ana secret", "checkpoint --data secret", "claim src/b.py -t two --note secret"):
+        ended = _in_codex(box, codex, f"synapse-git {line}")
+        assert ended.code and "escalated" in ended.err
+    assert "secret" not in box.done("synapse-git", "log", "--json")
+
+
 def _relay(box, target, body=b"", headers=()):
     """Send a request as any process in the sandbox could."""
-    with hub_client.RelayedLine(f"{box.cwd}/.git/synapse", str(box.state), time.monotonic() + 10) as line:
+    with hub_client.RelayedLine(f"{box.cwd}/.git/synapse/request-", str(box.state), time.monotonic() + 10) as line:
         return line.ask("POST", target, headers, body)
 
 
