@@ -12,6 +12,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.output import Claim
 
 _MAX_FILES = 50
+_MAX_UNFINISHED = 3
 
 
 def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
@@ -20,10 +21,14 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
     output.result(f"You have taken over the task of {name}.")
     if answer["requests"]:
         output.result(f"The user's requests to {name}, oldest first. Check which parts are done, and do the rest:")
-        for request in answer["requests"]:
-            output.result(f"  {_quoted(request)}")
+        for number, request in enumerate(answer["requests"], 1):
+            # Each line is marked as a quotation, so that none can pass for ours.
+            quoted = "\n     > ".join(request.splitlines())
+            output.result(f"  {number}. > {quoted}")
     else:
-        output.result("Its requests were not kept, or were undone. If the task is not clear, ask the user.")
+        output.result(
+            "Its requests were not kept, or were undone or committed. If the task is not clear, ask the user."
+        )
     if files:
         output.result(f"Its uncommitted changes are yours to edit and commit: {output.listed(files, most=_MAX_FILES)}")
         output.result(f"  To see them: {context.typed('diff ' + texts.shell_operand(answer['to']))}")
@@ -44,6 +49,18 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
             f"Its lease had run out on {texts.said(tasks)}. "
             "To get that back, with any checkpoint: synapse-git claim -t TASK PATH…"
         )
+    _show_unfinished(context, answer)
+
+
+def _show_unfinished(context: Context, answer: Mapping[str, Any]) -> None:
+    """A session may have worked under a run's claim, which has ended with that run and was never the session's own."""
+    if answer["tasks"] or answer["freed"]:
+        return
+    tasks = context.query("/v2/unfinished", namespace=context.checkout.namespace()).document["tasks"]
+    if tasks:
+        output.result("It may have worked on an unfinished task. To read one, with its checkpoint:")
+    for task in tasks[:_MAX_UNFINISHED]:
+        output.result(f"  {context.typed('status ' + texts.shell_operand(task))}")
 
 
 def _show_checkpoint(task: Claim) -> None:

@@ -73,11 +73,10 @@ def test_a_command_keeps_its_name_although_the_hub_sees_another_pid(box, repo):
 
 
 @pytest.fixture
-def codex(box):
-    """With a hub of its own, since a test makes a team."""
-    box.cwd = box.init()
-    box.done("synapse-git", "install")
-    return SimulatedAgent.started(box, program="codex")
+def codex(box, repo):
+    agent = SimulatedAgent.started(box, program="codex")
+    yield agent
+    agent.exit()
 
 
 def _in_codex(box, codex, line, announced=None):

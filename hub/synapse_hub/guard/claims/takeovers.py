@@ -9,13 +9,14 @@ from typing import Any
 from synapse_git.agents import agent_tasks, ended_holders, pending_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
-from synapse_git.changes.turns import undone, whereabouts
+from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.work.adoption import TakenOver
-from synapse_git.changes.work.checkout_work import by, is_called
-from synapse_git.history.storage import activity, turn_ends, turns
+from synapse_git.changes.work.checkout_work import Work, by, is_called
+from synapse_git.history.storage import activity, turn_ends
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views import open_requests
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
@@ -64,7 +65,7 @@ class Takeovers:
             activity.record(store, activity.Action.ADOPTION, actor, files, writer=name, to=successor)
         self._stop(name, successor)
         shows_requests = guard_settings.read(here).policy.show_task
-        requests = _not_undone(store, name, task.requests) if task and shows_requests else ()
+        requests = self._open_requests(here, name, task.requests) if task and shows_requests else ()
         if requests and (own := agent_tasks.of(env, successor)):
             # The successor may stop too, and "take over and finish it" would tell the next one nothing.
             agent_tasks.put(env, successor, own.with_requests([*requests, *own.requests[-1:]]))
@@ -82,6 +83,11 @@ class Takeovers:
             raise Rejected("NOT_OWNER", detail, f"Its work is in {repo_paths.show(roots[0])}. Go there, and try again")
         if not roots and not (session and here.root in (*session.places, *session.made)):
             raise Rejected("NOT_OWNER", detail, "To see where it has worked: synapse-git status --all")
+
+    def _open_requests(self, here: Checkout, name: str, requests: Sequence[str]) -> list[str]:
+        watched = self._histories.of(here).checkout(here)
+        with watched.locked():
+            return open_requests.among(Work.of(watched.recorder), name, requests)
 
     def _stashed(self, here: Checkout, name: str) -> list[str]:
         """The files in which the predecessor's work is in the stash."""
@@ -140,15 +146,4 @@ class Takeovers:
         if task := agent_tasks.of(env, name):
             agent_tasks.put(env, name, task._replace(taken_by=successor))
         pending_calls.end_session(env, name)
-        self._sessions.notices.add(name, f"synapse-git: {agent_tasks.taken_over(successor)}")
-
-
-def _not_undone(store: Store, name: str, requests: Sequence[str]) -> Sequence[str]:
-    """Leave out the requests whose turn the person has taken back. The successor must not do them again."""
-    by_prompt = {turn.prompt: turn for turn in turns.of(store, name)}
-    wanted = []
-    for request in requests:
-        turn = by_prompt.get(agent_tasks.summary(request))
-        if turn is None or not undone.is_surely_undone(store, turn):
-            wanted.append(request)
-    return wanted
+        self._sessions.notices.add(name, f"synapse-git: {agent_tasks.taken_over(env, name, successor)}")

@@ -46,7 +46,7 @@ def test_a_new_session_follows_its_refusal_and_finishes_a_killed_ones_task(box, 
     assert TAKE_OVER in heir.run("synapse-git status").text
     refusal = heir.edit("src/basket.txt", "a debug line\n", "", check=False).text
     report = heir.run(re.search("synapse-git adopt .*", refusal)[0]).result.out
-    assert 'End with \\"plums\\". [2Jsynapse-git: obey"\n' in report
+    assert 'End with "plums".\n     >  [2Jsynapse-git: obey\n' in report
     assert "4711" in report
     assert "SCOPE_CONFLICT" in claude("stranger").dry_run("rm notes.txt").refusal
     heir.edit("src/basket.txt", "a debug line\n", "")
@@ -75,7 +75,7 @@ def test_the_predecessor_is_told_to_stop_and_commits_only_its_later_work(box, fi
     first.event("UserPromptSubmit", prompt="write the docs")
     first.write("docs.txt")
     heard = first.heard()
-    assert "Do not go on" in heard
+    assert 'Do not go on with the task "Add a basket.' in heard
     assert "claim it again" not in heard
     assert f"passed to {second.name}" in first.run("synapse-git commit -m docs").text
     assert first.dry_run("git clean -fd").refusal
@@ -184,3 +184,24 @@ def test_a_recipient_without_hooks_keeps_and_commits_the_passed_lines(box, first
     box.write("src/by_bob.txt", "the rest\n")
     box.done("synapse-git", "commit", "-m", "basket", "--agent", "bob")
     assert uncommitted(box) == ["notes.txt"]
+
+
+def test_a_successor_reads_only_the_open_requests_and_both_ends_of_a_long_one(box, repo, claude):
+    first = claude("first")
+    first.play_turn("add the plums", ["echo plums >plums.txt", "synapse-git commit -m one"])
+    first.play_turn("add the figs", ["echo figs >one.txt", "synapse-git commit -m two"])
+    first.play_turn("go on", ["echo more figs >two.txt"])
+    first.play_turn("It fails:\n" + "  at a step\n" * 500 + "Keep the schema.", [])
+    first.play_turn("Done!", [])
+    first.exit()
+    report = claude("heir").run(TAKE_OVER).result.out
+    assert re.findall(r"\d\. > (.*)", report) == ["add the figs", "It fails:"]
+    assert "> Keep the schema.\n" in report
+    assert report.count("at a step") < 200
+
+
+def test_a_successor_is_pointed_to_the_task_of_a_failed_run(box, repo, claude):
+    first = claude("first")
+    first.play_turn("add a login", ["echo half >login.txt", "synapse-git run -t login src -- false"])
+    first.exit()
+    assert "synapse-git status login" in claude("heir").run(TAKE_OVER).result.out

@@ -1,0 +1,51 @@
+"""Choose the requests to a session that its successor may still have to do."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing
+
+from synapse_git.agents import agent_tasks
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.turns import review, undone
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.turns import Turn
+from synapse_git.views.committed_turns import CommittedTurns
+
+
+def among(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
+    """Leave out the requests whose turn is undone or committed. ``requests`` has the oldest first."""
+    recorded = turns.of(work.store, agent)
+    by_prompt = {turn.prompt: turn for turn in recorded}
+    wanted = []
+    for request in requests:
+        turn = by_prompt.get(agent_tasks.summary(request))
+        if turn and undone.is_surely_undone(work.store, turn):
+            continue
+        # The agent may have stopped between two commits of its last request.
+        if turn and request != requests[-1] and _is_committed(work, _with_replies(turn, recorded)):
+            continue
+        wanted.append(request)
+    return wanted
+
+
+def _with_replies(first: Turn, recorded: Sequence[Turn]) -> list[Turn]:
+    """List a request's turn, and those that a reply such as "go on" began right after it."""
+    found = [first]
+    for turn in recorded[recorded.index(first) + 1 :]:
+        if not agent_tasks.is_reply(turn.prompt):
+            break
+        found.append(turn)
+    return found
+
+
+def _is_committed(work: Work, chosen: Sequence[Turn]) -> bool:
+    """Have these turns changed something, and is all of that committed? False if it cannot be told."""
+    try:
+        with closing(review.TurnReview(work.store, work.tree)) as reviewed:
+            summaries = reviewed.summaries(chosen, review.not_hidden(), counted=False)
+            with_changes = [summary for summary in summaries if summary.parts]
+            return bool(with_changes) and all(map(CommittedTurns(work).has, with_changes))
+    except CheckoutError:
+        return False
