@@ -13,12 +13,14 @@ class AgentState(NamedTuple):
     """``state`` is '' for a person, and for an agent whose hooks have told of no turn.
 
     ``task``: as it is shown. ``first_prompt``: the start of it. ``question``: what its program waits with.
+    ``is_hidden``: it is idle and has never called a tool, like the chats in which editors make up titles.
     """
 
     task: str = ""
     state: Literal["working", "idle", "ended", ""] = ""
     first_prompt: str = ""
     question: agent_tasks.Question | None = None
+    is_hidden: bool = False
 
 
 @dataclass(frozen=True)
@@ -40,7 +42,8 @@ def read(env: Mapping[str, str]) -> AgentStates:
         if agent_names.is_over(session):
             known[session.name] = AgentState(found.shown, "ended", found.task) if found else AgentState(state="ended")
         elif found:
+            is_hidden = found.only_talked and not found.working and not found.failed
             known[session.name] = AgentState(
-                found.shown, "working" if found.working else "idle", found.task, found.question
+                found.shown, "working" if found.working else "idle", found.task, found.question, is_hidden
             )
     return AgentStates(known)

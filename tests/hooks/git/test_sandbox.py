@@ -73,10 +73,8 @@ def test_a_command_keeps_its_name_although_the_hub_sees_another_pid(box, repo):
 
 
 @pytest.fixture
-def codex(box, repo):
-    agent = SimulatedAgent.started(box, program="codex")
-    yield agent
-    agent.exit()
+def codex(own_hub):
+    return SimulatedAgent.started(own_hub, program="codex")
 
 
 def _in_codex(box, codex, line, announced=None):
@@ -87,7 +85,8 @@ def _in_codex(box, codex, line, announced=None):
 
 
 @needs_namespaces
-def test_codex_claims_only_in_a_call_that_names_the_command_and_while_the_relay_is_on(box, codex):
+def test_codex_claims_only_in_a_call_that_names_the_command_and_while_the_relay_is_on(codex):
+    box = codex.box
     allowed(_in_codex(box, codex, "synapse-git claim src/a.py -t one && synapse-git checkpoint --data 1"))
     assert _in_codex(box, codex, "synapse-git claim src/b.py -t two", announced="make -C ~/synapse-git/tests").code
     box.done("git", "config", "synapse.agents.relay", "false")
@@ -97,7 +96,8 @@ def test_codex_claims_only_in_a_call_that_names_the_command_and_while_the_relay_
 
 
 @needs_namespaces
-def test_in_a_team_codex_claims_but_sends_no_text(box, codex):
+def test_in_a_team_codex_claims_but_sends_no_text(codex):
+    box = codex.box
     box.done("git", "remote", "add", "origin", "https://example.invalid/acme/api")
     box.done("synapse-git", "team", "init", "acme/api", "--listen", "127.0.0.1:0")
     allowed(_in_codex(box, codex, "synapse-git claim src/a.py -t one"))

@@ -113,7 +113,9 @@ class Places:
         """The worktrees and names of those who are shown even without a claim."""
         for (_, worktree), agents in self._seen.items():
             # The person's lines are in the row `you`, so that name would only add an empty one.
-            yield from ((worktree, agent) for agent in agents if agent != self._details.person)
+            for agent in agents:
+                if agent != self._details.person and not self._details.agents.of(agent).is_hidden:
+                    yield worktree, agent
         yield from ((wait.worktree, wait.agent) for wait in self._waits)
         for worktree, details in self._details.checkouts.items():
             yield from ((worktree, call.agent) for call in details.asking)
