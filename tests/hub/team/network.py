@@ -118,6 +118,14 @@ class Network:
     def plug(self, name: str) -> None:
         self._router.run("ip", "link", "set", "dev", name, "up")
 
+    def renumber(self, name: str) -> str:
+        """Give the host another address in place of its first, and return that."""
+        room, new = self._rooms[name], self.address(name) + "0"
+        room.run("ip", "address", "flush", "dev", "way")
+        room.run("ip", "address", "add", f"{new}/24", "dev", "way")
+        self._join(room, name)
+        return new
+
     def drop(self, *which: str) -> None:
         """Packets that match any of ``which``, as nft says it, get lost from now on; all others pass."""
         rules = "".join(f"add rule inet faults way {one} drop\n" for one in which)

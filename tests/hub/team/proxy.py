@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import queue
 import random
 import socket
 import threading
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Self
 
@@ -17,7 +19,8 @@ class Proxy:
     answered; one that only listens is no such connection;
     ``closed``: whether nobody is let in; ``delay_s``: how long at most each piece of a request is held up, so that
     those of several connections overtake each other; ``silent``: whether nothing gets through, as if a cable were cut;
-    ``ignore``: how many more new connections stay open while nothing passes on them.
+    ``ignore``: how many more new connections stay open while nothing passes on them; ``round_trip_s``: the
+    latency; ``deaf``, ``mute``: as ``silent``, but only for answers, or only for requests.
     """
 
     def __init__(self, port: int, at: int = 0) -> None:
@@ -30,6 +33,10 @@ class Proxy:
         self.delay_s = 0.0
         self.silent = False
         self.ignore = 0
+        self.round_trip_s = 0.0
+        self.deaf = self.mute = False
+        self.accepted = 0
+        self._forgotten: set[socket.socket] = set()
         self._lines: list[socket.socket] = []
 
     @property
@@ -51,6 +58,7 @@ class Proxy:
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
         self.cut()
+        self.heal()
 
     def cut(self) -> None:
         """End what is open."""
@@ -60,12 +68,44 @@ class Proxy:
             line.close()
         self._lines.clear()
 
+    def heal(self) -> None:
+        """Deliver what was held up, and pass everything at once from now on."""
+        self.silent = self.deaf = self.mute = False
+        self.round_trip_s = 0.0
+
+    def forget(self) -> None:
+        """Drop all that the open connections send from now on, as a NAT does that has forgotten them."""
+        self._forgotten.update(self._lines)
+
+    def _received(self, line: socket.socket) -> Iterator[bytes]:
+        """What ``line`` sends, each piece half a round trip late. Raises: OSError."""
+        pieces = queue.SimpleQueue()
+
+        def read() -> None:
+            try:
+                while data := line.recv(65536):
+                    pieces.put((time.monotonic() + self.round_trip_s / 2, data))
+                pieces.put(None)
+            except OSError as error:
+                pieces.put(error)
+
+        line.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        threading.Thread(target=read, daemon=True).start()
+        while piece := pieces.get():
+            if isinstance(piece, OSError):
+                raise piece
+            due_at, data = piece
+            time.sleep(max(0.0, due_at - time.monotonic()))
+            if line not in self._forgotten:
+                yield data
+
     def _accept(self) -> None:
         while True:
             try:
                 near, _ = self._listener.accept()
             except OSError:
                 return
+            self.accepted += 1
             if self.closed:
                 near.close()
                 continue
@@ -83,26 +123,25 @@ class Proxy:
             threading.Thread(target=self._answer, args=(near, far), daemon=True).start()
 
     def _pass(self, near: socket.socket, far: socket.socket) -> None:
+        time.sleep(self.round_trip_s)  # TCP's handshake
         with suppress(OSError):
-            while data := near.recv(65536):
+            for data in self._received(near):
                 self._asked.add(near)
-                self._wait()
+                while self.silent or self.mute:
+                    time.sleep(0.02)
                 time.sleep(random.uniform(0, self.delay_s))
                 far.sendall(data)
             far.shutdown(socket.SHUT_WR)
 
-    def _wait(self) -> None:
-        while self.silent:
-            time.sleep(0.02)
-
     def _answer(self, near: socket.socket, far: socket.socket) -> None:
         with suppress(OSError):
-            while data := far.recv(65536):
+            for data in self._received(far):
                 # A record of application data: the connection is kept, its handshake is over.
                 if self._swallow and near in self._asked and data[:1] == b"\x17":
                     self._swallow -= 1
                     break
-                self._wait()
+                while self.silent or self.deaf:
+                    time.sleep(0.02)
                 near.sendall(data)
         for line in (near, far):
             with suppress(OSError):

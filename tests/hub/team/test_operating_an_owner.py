@@ -145,6 +145,30 @@ def test_an_intact_owner_does_not_replace_a_database_that_is_in_use(tmp_path, sa
         backup.restore(directory, str(saved), "", last_seq=lambda url: 1)
 
 
+def test_a_plain_import_does_not_replace_a_database_that_is_in_use(box, database):
+    box.cwd = box.init()
+    box.done("synapse-git", "team", "init", NAMESPACE, "--listen", "127.0.0.1:0", "--journal", database)
+    box.done("synapse-git", "hub", "export", "plain")
+    box.done("synapse-git", "claim", "src", "-t", "later", agent="ana")
+    box.stop_hub()
+    refused = box.synapse("hub", "import", "plain")
+    assert refused.code and "still has a journal" in refused.err
+    box.done("bash", "-c", refused.err[refused.err.index("synapse-git team standby") :])
+    until(lambda: "later" in box.synapse("status").out, RECONNECTED_S)
+
+    box.stop_hub()
+    box.done("synapse-git", "hub", "import", "plain", "--journal", "file")
+    box.done("synapse-git", "claim", "src", agent="ben")
+
+
+def test_a_repair_is_refused_only_if_the_database_has_later_events(tmp_path, saved):
+    directory = str(tmp_path / "owner")
+    hub_config.write(directory, HubFile(id="a", namespaces={NAMESPACE: Namespace("a")}, journal="postgresql:///x"))
+    with pytest.raises(ArchiveError, match="still has a journal"):
+        backup.restore(directory, "", "", last_seq=lambda url: 1000)
+    assert backup.restore(directory, "", "", last_seq=lambda url: 1)["incarnation"] == 2
+
+
 def test_an_intact_owner_keeps_its_newer_settings(tmp_path, saved):
     newer = HubFile(id="a", namespaces={NAMESPACE: Namespace("a", edits="warn")})
     hub_config.write(str(tmp_path / "owner"), newer)

@@ -1,0 +1,22 @@
+"""A team whose member reaches the owner through a `Proxy`."""
+
+from contextlib import contextmanager
+
+from tests.hub.team.hosts import Host, found, join, origin
+from tests.hub.team.proxy import Proxy
+
+
+@contextmanager
+def far_pair(box, root, installations=None):
+    """The owner a, the member b and their link. ``installations``: by host, an earlier release to run there."""
+    upstream = origin(box)
+    with Host(root, "a") as owner, Host(root, "b") as member:
+        for host in (owner, member):
+            if installations and host.name in installations:
+                installations[host.name].activate(host)
+            host.clone(upstream)
+        url, token = found(owner, "--edits", "warn")
+        with Proxy(int(url.rpartition(":")[2])) as link:
+            joined = join(member, f"https://127.0.0.1:{link.port}", token)
+            assert joined.code == 0, joined.text
+            yield owner, member, link
