@@ -270,11 +270,18 @@ install_launcher(os.environ)'
     say
 }
 
+has_agent() {
+    "$environment/bin/python" -I -c 'import os, sys
+from synapse_git.agents.programs import PROGRAMS
+from synapse_hooks.agents.install import is_present
+sys.exit(not any(is_present(name, os.environ) for name in PROGRAMS))'
+}
+
 # `setup` says what it will change, and asks.
 offer_setup() {
     [ ! -e "$state/setup/on.json" ] || return 0
     say
-    if [ -t 0 ] && [ -t 1 ] && "$bin/synapse-git" setup; then return 0; fi
+    if [ -t 0 ] && [ -t 1 ] && has_agent && "$bin/synapse-git" setup; then return 0; fi
     say "To protect every repository in which your coding agents work: synapse-git setup"
 }
 
@@ -465,7 +472,7 @@ case ${1-} in
 --demo)
     install_program
     "$bin/synapse-git" demo
-    if [ -t 0 ] && [ -t 1 ]; then offer_setup; fi # the demo has named the command
+    if [ -t 0 ] && [ -t 1 ] && has_agent; then offer_setup; fi # the demo has named the next step
     hint_at_path
     ;;
 --dev) make_development_environment ;;

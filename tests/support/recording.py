@@ -1,4 +1,4 @@
-"""``python -m tests.support.recording``: play ``synapse-git demo`` in a terminal, and draw it as ``docs/demo.svg``.
+"""``python -m tests.support.recording``: play ``synapse-git demo`` in a terminal, and draw act 1 as ``docs/demo.svg``.
 
 The picture follows the reader's light or dark colours.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 import html
 import os
 import pty
+import re
 import sys
 from pathlib import Path
 
@@ -30,7 +31,8 @@ text { fill: #f0f6fc; } rect { fill: #151b23; stroke: #3d444d; }
 
 def main() -> int:
     shown = _play([str(Path(sys.executable).parent / "synapse-git"), "demo"])
-    PICTURE.write_text(draw(shown), encoding="utf-8")
+    _, first_act, _ = re.split(r"(?m)^(?=\x1b\[4m)", shown)  # at the underlined headings
+    PICTURE.write_text(draw(first_act.partition("\n")[2].strip()), encoding="utf-8")
     return 0
 
 

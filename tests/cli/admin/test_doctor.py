@@ -181,13 +181,12 @@ def test_the_demo_shows_a_refusal_and_cleans_up(box: Box) -> None:
     ended = box.synapse("demo")
     assert ended.code == 0, ended.text
     story = [
-        "$ synapse-git undo\n",
-        "def login(user): ...\n  def logout(user, everywhere)",
-        "$ synapse-git redo\n",
-        "def login(user, remember): ...\n  def logout(user, everywhere)",
         "claimed docs/guide.md",
         "SCOPE_CONFLICT",
-        "-def login(user): ...\n  +def login(user, remember): ...\n\n",
+        "1 file changed",
+        "$ synapse-git undo claude-1 --last\n",
+        "def login(user, remember): ...\n  def logout(user, everywhere)",
+        "type in it:  synapse-git install\n",
     ]
     places = [ended.out.index(text) for text in story]
     assert places == sorted(places)

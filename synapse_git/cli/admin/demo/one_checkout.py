@@ -1,14 +1,17 @@
-"""The story of ``demo``, in two acts: the undo of a turn, and a commit that a claim refuses."""
+"""The story of ``demo``, in two acts: a commit that a claim refuses, and the undo of a turn."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import ExitStack
 
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.cli.admin.demo.machine import CODE, GUIDE, new_machine
 from synapse_git.cli.admin.demo.stage import Actor, Edit, Scene, Story
+from synapse_hooks.agents.install import is_present
 
 _AGENTS_EDIT = Edit("login(user)", "login(user, remember)")
+_UNWANTED_EDIT = Edit(_AGENTS_EDIT.new, "login(user, remember, debug)")
 _YOUR_EDIT = Edit("logout(user)", "logout(user, everywhere)")
 
 
@@ -21,31 +24,35 @@ def set_up(env: Mapping[str, str], place: str, hubs: ExitStack) -> Story:
     second = Actor("claude-2", "magenta", machine, session="claude-2")
     return Story(
         "This runs in a scratch repository. The agents are scripted; the commands and their output are real.",
-        [*_undo_and_redo(you, first), *_refused_commit(you, first, second)],
-        "To protect your own repositories:  synapse-git setup",
+        [*_refused_commit(first, second), *_undo(you, first)],
+        _next_step(env),
     )
 
 
-def _undo_and_redo(you: Actor, agent: Actor) -> list[Scene]:
-    heading = "1. Undo an agent's turn. Your edit of the same file stays."
-    undone = f"def {_AGENTS_EDIT.old}: ...\ndef {_YOUR_EDIT.new}"
-    redone = f"def {_AGENTS_EDIT.new}: ...\ndef {_YOUR_EDIT.new}"
+def _refused_commit(first: Actor, second: Actor) -> list[Scene]:
+    heading = "1. Two agents share a checkout. Neither can commit the other's work."
     return [
-        Scene(agent, edit=_AGENTS_EDIT, prompt="Remember the user", heading=heading),
-        Scene(you, edit=_YOUR_EDIT),
-        Scene(you, "synapse-git undo", shows=True),
-        Scene(you, f"grep def {CODE}", shows=True, must_say=undone),
-        Scene(you, "synapse-git redo", shows=True),
-        Scene(you, f"grep def {CODE}", shows=True, must_say=redone),
-    ]
-
-
-def _refused_commit(you: Actor, first: Actor, second: Actor) -> list[Scene]:
-    heading = "2. A second agent claims a file. The first one can then commit only its own work."
-    return [
-        Scene(second, f"synapse-git claim {GUIDE} -t guide", shows=True, heading=heading),
+        Scene(first, edit=_AGENTS_EDIT, heading=heading),
+        Scene(second, f"synapse-git claim {GUIDE} -t guide", shows=True),
         Scene(second, edit=Edit("How to log in", "How to sign in", GUIDE)),
         Scene(first, "git commit -a -m 'Remember the user'", refused=True, must_say="SCOPE_CONFLICT"),
-        Scene(first, "synapse-git commit -q -m 'Remember the user'"),
-        Scene(you, "git show | grep '^[-+]def'", shows=True, must_say=_AGENTS_EDIT.new),
+        Scene(first, f"git commit -m 'Remember the user' -- {CODE}", shows=True, must_say="1 file changed"),
     ]
+
+
+def _undo(you: Actor, agent: Actor) -> list[Scene]:
+    heading = "2. The guard knows who wrote each line. So you can undo an agent's edit, and keep your own."
+    undone = f"def {_UNWANTED_EDIT.old}: ...\ndef {_YOUR_EDIT.new}"
+    return [
+        Scene(agent, edit=_UNWANTED_EDIT, prompt="Add a debug flag", heading=heading),
+        Scene(you, edit=_YOUR_EDIT),
+        Scene(you, f"synapse-git undo {agent.name} --last", shows=True),
+        Scene(you, f"grep def {CODE}", shows=True, must_say=undone),
+    ]
+
+
+def _next_step(env: Mapping[str, str]) -> str:
+    reach = "Claims also work for people and scripts, and across a team's machines."
+    if any(is_present(name, env) for name in PROGRAMS):
+        return f"{reach}\nTo protect your own repositories:  synapse-git setup"
+    return f"{reach}\nYou have no coding agent here yet. To protect a repository, type in it:  synapse-git install"
