@@ -119,7 +119,11 @@ class HeadMoves:
     def look(self, git_dir: str) -> list[Move]:
         """The moves since the last look, oldest first."""
         read = _read_tables if refs.uses_reftable(git_dir) else _read_file
-        self._seen[git_dir], moves = read(git_dir, self._seen.get(git_dir))
+        seen, moves = read(git_dir, self._seen.get(git_dir))
+        # Git logs a move before it makes it. Until then, the files would be compared with the old commit.
+        if moves and os.path.exists(f"{git_dir}/HEAD.lock") and refs.head(git_dir) != moves[-1].new:
+            return []
+        self._seen[git_dir] = seen
         return moves
 
 

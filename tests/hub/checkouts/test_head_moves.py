@@ -88,3 +88,16 @@ def test_without_a_log_every_move_is_taken_for_a_commit(box: Box, repo: Path) ->
 def test_a_subject_is_never_taken_for_the_action(message: str, facts: str) -> None:
     action = Action.parse(message)
     assert [name for name in ("commits", "merges", "rebases") if getattr(action, name)] == facts.split()
+
+
+def test_a_move_that_is_logged_but_not_made_yet_is_reported_afterwards(box, repo):
+    seen = _seen(box)
+    branch, lock = repo / ".git/refs/heads/main", repo / ".git/HEAD.lock"
+    old = branch.read_text()
+    box.done("git", "commit", "-q", "--allow-empty", "-m", "x")
+    new = branch.read_text()
+    branch.write_text(old)
+    lock.touch()
+    assert seen() == []
+    branch.write_text(new)
+    assert seen() == [("commit: x", True)]
