@@ -118,11 +118,12 @@ def test_malformed_requests_are_refused_and_leave_nothing(tmp_path: Path) -> Non
 
 def large_bodies(hub: Served, rounds: int = 3) -> None:
     """Forty times the cap, in chunks, so that no length gives them away."""
-    piece = b"fffff\r\n" + b" " * 0xFFFFF + b"\r\n"
+    # Not blanks: a hub without a cap would parse them all, twice, before it answers.
+    piece = b"fffff\r\n" + b"x" * 0xFFFFF + b"\r\n"
     head = b"POST /v2/claim HTTP/1.1\r\nHost: hub\r\nContent-Type: application/json\r\nConnection: close\r\n"
     head += b"Transfer-Encoding: chunked\r\n\r\n"
     for _ in range(rounds):
-        sent(hub.path(), head + piece * 40 + b"0\r\n\r\n")
+        sent(hub.path(), head + piece * 40 + b"0\r\n\r\n", patience_s=60.0)
 
 
 def test_large_bodies_keep_no_memory(tmp_path: Path) -> None:

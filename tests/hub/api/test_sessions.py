@@ -240,12 +240,14 @@ def test_a_session_that_never_says_whose_it_is_is_cut(hub: Served) -> None:
 def test_a_flood_is_throttled_and_then_cut_off_while_others_get_answers(hub: Served) -> None:
     frame = Frame(Opcode.TEXT, b'{"type": "presence"}').serialize(mask=True)
     per_second = int(FRAMES_PER_SECOND)
-    with Voice(hub) as eve, Voice(hub) as ana, hub.line(_PATIENCE_S) as line:
+    with Voice(hub) as eve, Voice(hub) as ana:
         eve.register("eve8")
         ana.register("ana8")
 
         def others_are_answered_at() -> float:
-            assert ask(line, "/v2/claims")["http"] == 200
+            # Connect only now: the hub cuts a connection that is silent for its first two seconds.
+            with hub.line(_PATIENCE_S) as line:
+                assert ask(line, "/v2/claims")["http"] == 200
             ana.say("presence")
             return ana.hear("presence")["now"]
 
