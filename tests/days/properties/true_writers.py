@@ -53,6 +53,7 @@ def watch(day: Day, act: Act) -> None:
             changes -= uncommitted(day, before)
         if act.kind is Kind.EDIT:
             _note_unmarked(day, act.actor, before, after)
+        if act.kind is Kind.EDIT or "--committed" in act.command:
             for path in before.texts.keys() - after.texts.keys():
                 day.facts.deleters[after.root, path] = act.actor
         day.facts.copied |= marks.repeated(map(marks.find, after.sources.values()))
