@@ -58,6 +58,14 @@ def test_the_lines_of_an_unchanged_file_are_not_read(here):
     assert here.state("a").stamp.settled
 
 
+def test_the_lines_of_a_rebuilt_file_are_not_read(here):
+    here.by("ana", "echo built >.git/info/exclude; echo same >built")
+    with mock.patch.object(recorder, "draft", side_effect=AssertionError):
+        here.by("ben", "echo same >new; mv new built")
+    assert here.state("built").stamp.inode == (here.root / "built").stat().st_ino
+    assert here.owners("built") == ["ana"]
+
+
 def test_a_write_that_leaves_the_same_stamp_is_recorded(here):
     with stamps(settled=False, modified_ns=1, changed_ns=1):
         here.by("ana", "printf 'other\\nana\\n' >b")

@@ -157,6 +157,11 @@ UNCOVERED = {
         f"git config core.excludesFile '~/rules'; echo build >~/rules; {IGNORED}",
         ": >~/rules",
     ),
+    "no longer declared rebuildable": (
+        "junk",
+        "git config synapse.history.rebuildable junk; mkdir -p junk/src",
+        "git config --unset synapse.history.rebuildable",
+    ),
     "added by force": ("build", f"echo build >.gitignore; {IGNORED}", "git add -f build/src/a.py"),
     "tracked, and gets a .git": (
         "web",
@@ -183,6 +188,30 @@ def test_a_directory_that_comes_into_view_is_watched(box, watched, case):
     for text in ("first\n", "second\n"):
         box.write(f"{directory}/src/a.py", text)
         assert watched.sync()[f"{directory}/src/a.py"] == text.encode()
+    assert watched.scans == 0
+
+
+@INOTIFY
+def test_new_ignore_rules_replace_the_watches_only_if_they_call_for_others(box, watched):
+    events = watched.checkout._events
+    watches = events._inotify
+    box.write("dist/out.js")
+    box.write(".gitignore", "*.bak\n")
+    watched.settle()
+    assert events._inotify is watches
+    assert "dist" in events._directories.values()
+    box.write(".gitignore", "dist\n")
+    watched.settle()
+    assert "dist" not in events._directories.values()
+
+
+@INOTIFY
+def test_a_commit_after_a_build_needs_no_scan(box, watched, monkeypatch):
+    monkeypatch.setattr("synapse_git.history.recording.recorder._SCAN_ABOVE", 3)
+    box.done("sh", "-ec", "mkdir junk; touch junk/1 junk/2 junk/3 junk/4 junk/5")
+    watched.settle()
+    box.done("sh", "-ec", "git add -f junk/5; git commit -qm x")
+    assert watched.sync().keys() == {"junk/1", "junk/2", "junk/3", "junk/4"}
     assert watched.scans == 0
 
 

@@ -10,11 +10,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Literal
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED_FILE_BYTES
 from synapse_git.base.files import open_file
 from synapse_git.history.recording.checkout import fingerprints
-from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, directories_above, git_mode
 from synapse_git.history.storage import selection, templates
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState, Stamp
@@ -32,6 +32,9 @@ SAMPLE_EVERY_S = 300.0
 _SAMPLED_ABOVE_BYTES = 64 << 10
 # A binary counts as changing all the time after this many copies in quick succession. Fewer may be a person's saves.
 _SAMPLED_FROM_STREAK = 10
+# An untracked file of this size counts as a log if it is appended to after this many copies in quick succession.
+_LOG_ABOVE_BYTES = 256 << 10
+_LOG_FROM_STREAK = 3
 _READ_ATTEMPTS = 3
 # Room for a file that grows while it is read. A buffer for the largest file would cost more than the read.
 _READ_AHEAD_BYTES = 1 << 16
@@ -183,7 +186,7 @@ class Reader:
     def _selected(self, found: list[Reading], ignored: Collection[str] | None) -> Iterator[Reading]:
         """Without the untracked files that are not worth recording."""
         new = [one.path for one in found if not one.old and not one.base and not selection.is_temporary(one.path)]
-        above = {directory for path in new for directory in repo_paths.upwards(path.rpartition("/")[0]) if directory}
+        above = directories_above(new)
         scanned = ignored is not None
         doubtful = [one for one in above if self._selection.looks_rebuildable(self._tree.root, one)]
         # A scan lists the files of a rebuildable directory too, if Git tracks one of them.
@@ -216,7 +219,22 @@ class Reader:
         # SQLite's write-ahead log holds data, and is copied as often as its database.
         if one.ignored and selection.is_generated(one.path.removesuffix("-wal")):
             return True
+        if self._is_growing_log(one, old):
+            return True
         return one.size > _SAMPLED_ABOVE_BYTES and old.ownership.runs is None and old.streak >= _SAMPLED_FROM_STREAK
+
+    def _is_growing_log(self, reading: Reading, old: FileState) -> bool:
+        """Is it a large untracked file that keeps growing at its end? Each copy would repeat all of it."""
+        if reading.base or old.streak < _LOG_FROM_STREAK or not _LOG_ABOVE_BYTES < old.copy.size <= reading.size:
+            return False
+        if old.pending:  # it is sampled already
+            return old.pending == "due"
+        if reading.size == old.copy.size:
+            return False
+        try:
+            return blob_id(files.read(self._tree.full(reading.path), old.copy.size)) == old.copy.blob
+        except OSError:
+            return False
 
     def _read_contents(self, found: Iterable[Reading]) -> None:
         new_files = new_bytes = ignored_files = ignored_bytes = 0
