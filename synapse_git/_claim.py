@@ -16,6 +16,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Sequence
+from datetime import timedelta
 from typing import IO, Any, cast
 
 _VARIABLES = ("SYNAPSE_TASK", "SYNAPSE_AGENT", "SYNAPSE_RUNS")
@@ -180,7 +181,7 @@ class _Claim:
 def claim(
     *paths: str | os.PathLike[str],
     task: str | None = None,
-    wait: float | None = None,
+    wait: float | str | timedelta | None = None,
     shared: bool = False,
     agent: str | None = None,
     note: str | None = None,
@@ -188,9 +189,11 @@ def claim(
 ) -> _Claim:
     """Hold ``paths``, relative to ``cwd``, during a ``with`` or ``async with``.
 
-    ``wait``: seconds, or None for no limit. The others are the options of ``synapse-git run``.
+    ``wait``: seconds, a text such as "10m", or None for no limit. The others are options of ``synapse-git run``.
     Entering raises `Busy` or `Error`, and leaving raises `Lost`. An exception in the block keeps the checkpoint.
     """
+    if not all(isinstance(path, str | os.PathLike) for path in paths):
+        raise Error("each path is a string or a Path. For a list, write claim(*paths)", "INVALID_REQUEST")
     if not paths or not all(map(os.fspath, paths)):
         raise Error('name the paths to claim, or "." for all of cwd', "INVALID_REQUEST")
     # Whoever forgets the environment reads this note in the refusal of their own commit.
@@ -200,10 +203,19 @@ def claim(
         if value is not None:
             arguments.append(f"--{option}={value}")
     if wait is not None and wait != math.inf:
-        arguments.append(f"--wait={math.ceil(wait * 1000)}ms" if wait > 0 else "--wait=0")
+        arguments.append(f"--wait={_duration(wait)}")
     if shared:
         arguments.append("--shared")
     return _Claim(arguments, os.path.abspath(cwd))
+
+
+def _duration(wait: float | str | timedelta) -> str:
+    """Write a length of time as the program reads it. The program also rejects a wrong one."""
+    if isinstance(wait, timedelta):
+        wait = wait.total_seconds()
+    if isinstance(wait, int | float):
+        return f"{math.ceil(wait * 1000)}ms" if wait > 0 else "0"
+    return wait
 
 
 async def _readable(stream: IO[str]) -> None:
@@ -234,6 +246,8 @@ def _start(words: Sequence[str], env: dict[str, str]) -> subprocess.Popen[str]:
     try:
         return subprocess.Popen(words, env=env, stdin=pipe, stdout=pipe, encoding="utf-8", start_new_session=True)
     except OSError as error:
+        if error.errno == errno.E2BIG and words[-1] == _HOLD:
+            raise Error("there are too many paths. Claim the directories above them", "INVALID_SCOPE") from None
         if error.errno == errno.E2BIG:
             raise Error("a checkpoint is at most 64 KiB. Save the name of a file instead", "TOO_LARGE") from None
         raise Error(f"cannot run {words[0]}: {error.strerror}") from error
@@ -250,4 +264,8 @@ def _error(answer: str) -> Error:
         return Error(f"{_find_program()} is too old. Upgrade it to 0.11.0 or later, in the way that you installed it")
     if reason in _ERRORS:  # their advice is about the command line
         return _ERRORS[reason](detail, reason)
+    pattern, is_pattern, _ = detail.partition(" is a pattern, and ")
+    if is_pattern:
+        return Error(f"{pattern} is a pattern. Claim its directory, or expand it with glob.glob()", reason)
+    detail = detail.partition("\nMore: ")[0]  # the program's --help
     return Error(f"{detail}. {problem['fix']}" if problem.get("fix") else detail, reason)

@@ -23,12 +23,12 @@ _PART = r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*([a-z]*)"
 _SEPARATOR = r"(?<=[a-z])\s*(?:,\s*)?(?:and\s+)?(?=[0-9.])"
 
 
-def parse(text: str) -> float:
+def parse(text: str, *, may_be_zero: bool = False) -> float:
     """Seconds, from ``30``, ``10min``, ``10 min``, ``1H``, ``1h 30m``, ``1.5 days`` or ``1w``.
 
     A number without a unit is seconds, also at the end: ``1m30``.
 
-    Raises: ValueError, with a message for the user, unless it is a positive length of time.
+    Raises: ValueError, with a message for the user, unless it is a positive length of time, or an allowed zero.
     """
     invalid = ValueError(f"{text!r} is not a valid duration. Use seconds, or 90m, 2h, 1h 30m, 1d, 1w")
     seconds = 0.0
@@ -37,6 +37,6 @@ def parse(text: str) -> float:
         if not found or (unit := found[2] or "s") not in _UNITS:
             raise invalid
         seconds += float(found[1]) * _UNITS[unit]
-    if not seconds:
+    if not seconds and not may_be_zero:
         raise invalid
     return min(seconds, _MAX_SECONDS)

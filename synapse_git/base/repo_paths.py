@@ -65,11 +65,16 @@ def declare(paths: Iterable[str]) -> tuple[str, ...]:
     clean = {normalise(path) for path in paths}
     if ROOT in clean:
         return ()
-    if len(clean) > MAX_DECLARED_PATHS:
-        raise InvalidScope(
-            f"{len(clean)} paths are declared and {MAX_DECLARED_PATHS} is the limit; claim the directories above them"
-        )
+    check_count(len(clean))
     return tuple(sorted(clean))
+
+
+def check_count(paths: int) -> None:
+    """Refuse more paths than a claim may have. Raises: InvalidScope."""
+    if paths > MAX_DECLARED_PATHS:
+        raise InvalidScope(
+            f"{paths} paths are declared and {MAX_DECLARED_PATHS} is the limit; claim the directories above them"
+        )
 
 
 def innermost(directories: Iterable[str], path: str) -> str:

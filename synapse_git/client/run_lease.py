@@ -1,4 +1,4 @@
-"""Keep the lease of a `run` alive, notice when it is lost, and release it."""
+"""Keep the lease of a `run` or a `with` alive, notice when it is lost, and release it."""
 
 from __future__ import annotations
 
@@ -20,10 +20,12 @@ _EXTENSIONS_PER_LEASE = 6
 _MARGIN_S = 6.0
 _RELEASE_TIMEOUT_S = 10.0
 _RETRY_S = 0.5
+# A lock is extended by a plain renewal, which gets the last two if its task is free or another's.
+_LOST = ("NOT_HELD", "INVALID_SCOPE", "LEASE_LIVE")
 
 
 class RunLease:
-    """The claim of one run. ``granted``: the hub's answer. ``is_remote``: another machine has granted it.
+    """The claim of one command. ``granted``: the hub's answer. ``is_remote``: another machine has granted it.
 
     Times are by the wall clock, which goes on while the machine sleeps.
     """
@@ -31,7 +33,9 @@ class RunLease:
     def __init__(self, caller: Caller, granted: Mapping[str, Any], *, is_remote: bool) -> None:
         self._caller = caller
         self._is_remote = is_remote
-        self._task = {name: granted[name] for name in ("namespace", "task_id", "process")} | {"agent": caller.agent}
+        self._task = {"agent": caller.agent, "namespace": granted["namespace"], "task_id": granted["task_id"]}
+        if "process" in granted:  # a lock has its process in the task's name
+            self._task["process"] = granted["process"]
         self._expires_at = self._extend_at = math.inf
         self._is_taken = False
         self._released = threading.Event()
@@ -66,7 +70,8 @@ class RunLease:
             else:
                 self._expires_at = math.inf
                 return True
-            if failure or time.monotonic() > give_up_at:
+            is_finished_run = "process" in self._task and not failure  # it would count as failed
+            if not is_finished_run or time.monotonic() > give_up_at:
                 return False
             is_retry = True
             time.sleep(_RETRY_S)
@@ -86,7 +91,7 @@ class RunLease:
             return not self._is_remote  # a stopped hub takes nothing away, so it may stay stopped
         listing = answer.document
         for claim in listing["claims"]:
-            if claim.get("process") == self._task["process"] and claim["status"] != "revoked":
+            if claim.get("process") == self._task.get("process") and claim["status"] != "revoked":
                 self._task["namespace"] = claim["namespace"]  # the repository may have joined a team
                 self._note_expiry(claim, listing["now"], asked_at)
                 return True
@@ -97,7 +102,7 @@ class RunLease:
         try:
             claim = self._caller.command("/v2/claim", self._task).document
         except Refused as refused:
-            if refused.reason == "NOT_HELD" and not self._released.is_set():
+            if refused.reason in _LOST and not self._released.is_set():
                 self._is_taken = True
             return
         self._extend_at = math.inf

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import files, texts
+from synapse_git.base import files, hub_process, texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import settings
-from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.checkout import Checkout, read_projects
 from synapse_git.repo.settings import POLICIES, Kind, Setting
 
 FILE = ".synapse.toml"
@@ -26,12 +27,14 @@ class TrackedFile(NamedTuple):
     """``values``: the valid ones. ``errors`` refuse commits, and ``remarks`` do not; each has its fix.
 
     ``unknown_keys``: the warning about keys that a newer release may know, '' if there are none.
+    ``team``: the namespace of the team that the file names, or ''.
     """
 
     values: dict[Setting, str]
     errors: list[str]
     remarks: list[str]
     unknown_keys: str = ""
+    team: str = ""
 
 
 class Policy:
@@ -50,12 +53,14 @@ class Policy:
     ``share_at_most``: the patterns to which the tracked file limits sharing, None if it does not; see `sharing`.
     ``looser``: settings in the tracked file that would have weakened the guard, and therefore do not count.
     ``warnings``: what to say at a commit or a landing if the file has keys that this release cannot apply.
+    ``team``: the team that the tracked file names; '' if it names none, or the user wants no reminder.
     """
 
     def __init__(self, values: Mapping[str, str], file: TrackedFile) -> None:
         """``values``: of Git's configuration."""
         tracked = file.values
         self.warnings = [f"warning: {file.unknown_keys}"] if file.unknown_keys else []
+        self.team = file.team if settings.TEAM_REMIND.is_on(values) else ""
         self.share_at_most = tuple(tracked[settings.SHARE].splitlines()) if settings.SHARE in tracked else None
         self.looser: list[Setting] = []
         words, stricter = {}, {}
@@ -140,6 +145,28 @@ def read(here: Checkout) -> Settings:
     return Settings(Policy(here.settings, tracked), errors, invalid, unknown)
 
 
+def unjoined_team(here: Checkout, policy: Policy) -> str:
+    """Return a warning if the tracked file names a team that this clone is not in, else ''.
+
+    The name is only ever shown. A file from a stranger's repository must not choose where claims go.
+    """
+    if not policy.team:
+        return ""
+    with suppress(CheckoutError):  # its remotes belong to several teams
+        project = here.project()
+        if project and project.namespace == policy.team:
+            return ""
+    joined = [project.namespace for project in read_projects(hub_process.state_dir(os.environ))]
+    if policy.team in joined:  # a fork, whose remote the team does not know
+        fix = f"To join it: git config {settings.NAMESPACE.key} {texts.shell(policy.team)}"
+    else:
+        fix = "Ask its owner for an invitation, then: synapse-git team join URL"
+    return (
+        f"colleagues' claims are not checked, since this clone is not in the team {texts.said(policy.team, most=80)}. "
+        f"{fix}    To hide this: git config {settings.TEAM_REMIND.key} false"
+    )
+
+
 def describe_mistake(key: str, value: str) -> str:
     """Say what is wrong with an entry of Git's configuration, in whole sentences."""
     setting = settings.ALL.get(key.lower())
@@ -198,8 +225,14 @@ def _unreadable(path: str, error: Exception) -> TrackedFile:
 def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
     known = {_folded(key): setting for setting, key in _KEYS.items()}
     values, mistakes, remarks, unknown = {}, [], [], []
+    team = ""
     for table, entries in document.items():
-        if table.lower() == "prepare":
+        if table.lower() == "team" and isinstance(entries, dict) and not _is_wrong_table(table, entries):
+            team = _team_name(entries)
+            unknown += [f"{table}.{name}" for name in entries if _folded(name) != "namespace"]
+            if not team:
+                remarks.append(f'{path}: [team] names no team. It needs a line such as: namespace = "acme/api"')
+        elif table.lower() == "prepare":
             remarks.append(
                 f"{path}: [prepare] is ignored, since no command is taken from a tracked file. "
                 "Remove it, and set: git config synapse.prepare.run COMMAND"
@@ -221,7 +254,14 @@ def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
         else:
             unknown.append(table)
     errors = [f"{path}: {mistake}. Fix the file" for mistake in mistakes]
-    return TrackedFile(values, errors, remarks, _upgrade_warning(path, unknown))
+    return TrackedFile(values, errors, remarks, _upgrade_warning(path, unknown), team)
+
+
+def _team_name(entries: Mapping[str, object]) -> str:
+    for name, given in entries.items():
+        if _folded(name) == "namespace" and isinstance(given, str):
+            return given.strip()
+    return ""
 
 
 def _value(setting: Setting, given: object) -> str | None:

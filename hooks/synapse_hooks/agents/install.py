@@ -57,12 +57,12 @@ def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str,
     return [_one(verb, name, scope, here, env) for name in names or PROGRAMS]
 
 
-def states(root: str, env: Mapping[str, str]) -> set[tuple[str, str]]:
-    """Each agent with the state of its hooks, in the settings of the checkout at ``root`` and in the user's."""
+def states(root: str, env: Mapping[str, str], names: Sequence[str] = ()) -> set[tuple[str, str]]:
+    """Each agent, or each of ``names``, with the state of its hooks in the checkout's and in the user's settings."""
     git_dir = checkout.at(root)
     here = Directories(root, git_dir, os.path.realpath(checkout.shared(git_dir)))
     found = set()
-    for name in PROGRAMS:
+    for name in names or PROGRAMS:
         for scope in (CHECKOUT, USER):
             path = _file(name, scope, here, env)
             state = "missing"

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import click
 
 from synapse_git.base import durations
-from synapse_git.base.errors import Refused, SynapseError
+from synapse_git.base.errors import Refused, SynapseError, UsageError
 from synapse_git.cli.common import path_display
 from synapse_git.client import hub_client
 
@@ -28,12 +28,24 @@ def path(given: str) -> str:
     return given
 
 
-def duration(given: str) -> float:
+def duration(given: str, *, may_be_zero: bool = False) -> float:
     """Seconds, as `durations.parse` reads them. Raises: BadParameter."""
     try:
-        return durations.parse(given)
+        return durations.parse(given, may_be_zero=may_be_zero)
     except ValueError as error:
         raise click.BadParameter(str(error)) from None
+
+
+def wait_time(given: str) -> float:
+    """The seconds of ``--wait``, which may be 0. Raises: BadParameter."""
+    return duration(given, may_be_zero=True)
+
+
+def either(argument: str | None, option: str | None, what: str) -> str:
+    """Return a value that may be given as an argument or as an option; '' for neither. Raises: UsageError."""
+    if argument and option and argument != option:
+        raise UsageError(f"name only one {what}, not {argument!r} and {option!r}")
+    return argument or option or ""
 
 
 def complete_files(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[Any]:  # noqa: ARG001 - click's
@@ -116,6 +128,9 @@ def command(name: str | None = None, **settings: Any) -> Callable[[Callable[...,
 
 task_option = click.option(
     "-t", "--task", metavar="TASK", type=text, shell_complete=complete_tasks, help="The task's name (optional)."
+)
+wait_limit_option = click.option(
+    "--wait", metavar="TIME", type=wait_time, help="Give up after TIME; 0 does not wait. [default: no limit]"
 )
 epoch_option = click.option("--epoch", metavar="N", type=click.IntRange(0), help="Only if its epoch is still N.")
 

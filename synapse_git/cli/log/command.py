@@ -34,6 +34,7 @@ _POLL_S = 1.0
 
 @command()
 @click.option(
+    "-n",
     "--limit",
     metavar="N",
     type=click.IntRange(0),

@@ -9,6 +9,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchecked_calls
+from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common import other_hosts
@@ -41,7 +42,11 @@ def find(context: Context, here: Checkout | None) -> Warnings:
     warnings = Warnings([], [], seen_at)
     _add_teams(warnings, context, here)
     if here:
-        warnings.other.extend(guard_settings.read(here).problems)
+        settings = guard_settings.read(here)
+        warnings.other.extend(settings.problems)
+        if unjoined := guard_settings.unjoined_team(here, settings.policy):
+            warnings.other.append(unjoined)
+        _add_untrusted_hooks(warnings, here, context.env)
         _add_history(warnings, here, env, Reader.of(context))
         _add_landings(warnings, here, seen)
     for stored in (agent_tasks, pending_calls, running_calls, unchecked_calls):
@@ -64,6 +69,21 @@ def _add_teams(warnings: Warnings, context: Context, here: Checkout | None) -> N
     for team in other_hosts.team_status(context).namespaces:
         if team.problem and (here is None or team.namespace == here.namespace()):
             warnings.other.append(other_hosts.describe_problem(team.problem))
+
+
+def _add_untrusted_hooks(warnings: Warnings, here: Checkout, env: Mapping[str, str]) -> None:
+    """Codex skips hooks that the user has not trusted, and its app does not say so."""
+    names = [name for name, program in PROGRAMS.items() if program.trust_file and os.path.isdir(program.directory(env))]
+    if not names:
+        return
+    from synapse_hooks.agents import install  # slow to load
+
+    for name, state in sorted(install.states(here.outer.root, env, names)):
+        if state == "off":
+            warnings.other.append(
+                f"{PROGRAMS[name].title} is not guarded: it has not trusted our hooks, or they are turned off. "
+                "See: synapse-git agents status"
+            )
 
 
 def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], reader: Reader) -> None:
