@@ -1,7 +1,9 @@
 """Have Claude Code do several tasks at once in a clean checkout. Tasks with overlapping paths take turns."""
 
+import signal
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import synapse_git
@@ -12,21 +14,34 @@ TASKS = {
     "guide": (["docs"], "Write a guide for new users."),
 }
 
+# `claude -p` answers Ctrl-C with exit status 0, so only the signal tells that its work is unfinished.
+interrupted = threading.Event()
+signal.signal(signal.SIGINT, lambda *_: interrupted.set())
+
+
+def stop_if_interrupted() -> None:
+    """Fail the task after Ctrl-C."""
+    if interrupted.is_set():
+        raise InterruptedError("interrupted")
+
 
 def work(name: str, paths: list[str], prompt: str) -> None:
     """Do one task and commit it. Any exception frees the paths for the next."""
-    with synapse_git.claim(*paths, task=name, note=prompt) as task:
+    # Colleagues can read the note, so it does not quote the prompt.
+    with synapse_git.claim(*paths, task=name, note="fleet.py") as task:
+        stop_if_interrupted()
 
         def run(*command: str) -> None:
             subprocess.run(command, env=task.env, stdin=subprocess.DEVNULL, check=True)
 
         try:
             run("claude", "-p", f"{prompt} Change only: {', '.join(paths)}", "--permission-mode", "acceptEdits")
+            stop_if_interrupted()
             task.check()
             # The tasks share Git's index, so they take turns with it.
             commit = 'git add -- "$@" && git commit -qm "$SYNAPSE_TASK" -- "$@"'
             run("synapse-git", "with", "index", "--", "sh", "-c", commit, "sh", *paths)
-        except subprocess.CalledProcessError:
+        except (subprocess.CalledProcessError, InterruptedError):
             # Set the draft aside, or the next task in these paths would commit it.
             task.check()
             run("synapse-git", "with", "index", "--", "git", "stash", "push", "-u", "-m", name, "--", *paths)

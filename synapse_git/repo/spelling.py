@@ -76,14 +76,16 @@ class Spelling:
             spelled["conflicts"] = [
                 one | {key: self.all(one[key]) for key in ("paths", "changed") if one.get(key)} for one in conflicts
             ]
-        # The hub's sentences name the first path that was refused: at the start of one, and the end of the other.
+        # The hub's sentences name the first path that was refused: at their start or their end.
         first = conflicts[0].get("changed") if conflicts else problem.get("unclaimed")
-        if first and "detail" in problem and "fix" in problem:
+        if first and "detail" in problem:
             old = repo_paths.from_wire(first[0])
             new = self.of(old)
             if problem["detail"].startswith(repo_paths.show(old) + " "):
                 spelled["detail"] = repo_paths.show(new) + problem["detail"].removeprefix(repo_paths.show(old))
-            if problem["fix"].endswith(" " + texts.shell_path(old)):
+            elif problem["detail"].endswith(" " + repo_paths.show(old)):
+                spelled["detail"] = problem["detail"].removesuffix(repo_paths.show(old)) + repo_paths.show(new)
+            if problem.get("fix", "").endswith(" " + texts.shell_path(old)):
                 spelled["fix"] = problem["fix"].removesuffix(texts.shell_path(old)) + texts.shell_path(new)
         return spelled
 

@@ -25,7 +25,7 @@ def test_a_displaced_guard_is_said_plainly(repo: Path, box: Box) -> None:
     """Where core.hooksPath leads now, and the command that puts the guard back, which works."""
     box.done("git", "config", "core.hooksPath", "/nonexistent")
     out = box.synapse("status").out
-    assert "nothing: displaced" in out
+    assert "another tool has replaced" in out
     assert f"the hooks in {repo} do not run: core.hooksPath points to /nonexistent" in out
     still = GIT >= (2, 54)
     assert ("still check commits" if still else "; nothing is checked") in out
@@ -34,7 +34,7 @@ def test_a_displaced_guard_is_said_plainly(repo: Path, box: Box) -> None:
     assert "/nonexistent" in worktree["displaced"]
     box.done("synapse-git", "-C", repo, "install")
     assert _layers(box) == ["guard"]
-    assert "nothing: displaced" not in box.synapse("status").out
+    assert "another tool has replaced" not in box.synapse("status").out
 
 
 @pytest.mark.parametrize("hurt", ["close", "path", "uninstall"])

@@ -122,7 +122,7 @@ _BEN = {"agent": "ben", "worktree": "wt:1", "namespace": "n", "paths": ["src/a"]
             {"kind": "worktree_registered", "root": {"b64": "L/8="}, "layers": ["guard"]},
             "worktree /\\xff is checked by guard",
         ),
-        ({"kind": "worktree_registered", "root": "/r", "layers": []}, "worktree /r is checked by nothing"),
+        ({"kind": "worktree_registered", "root": "/r", "layers": []}, "worktree /r has no hooks"),
         (
             {"kind": "namespace_governed", "namespace": "acme/api", "owner": "b", "mine": False},
             "claims in acme/api are granted by the hub b",

@@ -162,7 +162,7 @@ def test_an_edit_that_was_seen_is_told_to_both(rig: Rig) -> None:
     rig.answer(edited({**CHANGE, "agent": ""}, ANA))
     assert told(rig, "ben")[0].startswith("you changed src/a, which ana holds for task t1.")
     known, unknown = told(rig, "ana")
-    assert known.startswith("ben changed src/a") and "was changed outside of any agent" in unknown
+    assert known.startswith("ben changed src/a") and "has changed; the writer is unknown" in unknown
     assert "synapse-git recover" in unknown and set(rig.hub.state.mail.boxes) == {"ana", "ben"}
 
 

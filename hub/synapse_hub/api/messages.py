@@ -14,6 +14,7 @@ from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_hub.api import responses
 from synapse_hub.api.requests import RAW, admit, filters, number, peer, read_command
 from synapse_hub.api.responses import UNMET
+from synapse_hub.core import notices
 from synapse_hub.core.commands import SendMessage
 from synapse_hub.core.messages import offer_document
 from synapse_hub.core.refusals import Rejected
@@ -53,17 +54,25 @@ async def messages(services: Services, request: Request) -> Response:
     """``GET /v2/messages?agent=NAME&since_seq=SEQ``: what lies after the watermark, and after ``since_seq``."""
     given = filters(services, request, "agent", "since_seq")
     agent = agent_name(given.get("agent", ""))
-    state, now = services.hub.state, services.hub.now()
+    state, now = services.claims.state(), services.hub.now()
     admit(request, state, agent, now)
-    found = state.mail.waiting(agent, now, number(given.pop("since_seq", "0"), "since_seq"))[:MAX_LISTED_MESSAGES]
+    found = notices.unread(state, agent, now, number(given.pop("since_seq", "0"), "since_seq"))[:MAX_LISTED_MESSAGES]
     if found:
         services.mention(agent, found[-1].seq)
     document = {
         "messages": [message.document() for message in found],
-        "pending": state.mail.pending(agent, now),
+        "pending": len(notices.unread(state, agent, now)),
         "watermark": state.mail.watermark(agent),
     }
     return responses.document(document, state.seq, now)
+
+
+def count_unread(services: Services, agent: str) -> int:
+    """Count what `messages` would list. Every answer asks, so an empty mailbox is seen first."""
+    now = services.hub.now()
+    if not services.hub.state.mail.pending(agent, now):
+        return 0
+    return len(notices.unread(services.claims.state(), agent, now))
 
 
 # ---- notes and resources ----

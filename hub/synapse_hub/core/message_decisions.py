@@ -14,6 +14,7 @@ from synapse_hub.core.events import (
     event_from,
 )
 from synapse_hub.core.messages import Mail, offer_document
+from synapse_hub.core.notices import unread
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.core.state import State
 
@@ -59,7 +60,7 @@ def decide_acknowledge(state: State, command: Acknowledge, now: float) -> Decide
     before = state.mail.watermark(command.agent)
     upto = min(command.seq, state.seq)
     events = [MessageAcknowledged(at=now, agent=command.agent, seq=upto)] if upto > before else []
-    left = [message for message in state.mail.waiting(command.agent, now) if message.seq > upto]
+    left = unread(state, command.agent, now, upto)
     return Decided(events, {"watermark": max(before, upto), "pending": len(left)})
 
 

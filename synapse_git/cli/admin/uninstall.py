@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from synapse_git.agents import agent_names, waiting_hooks
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, hub_process, repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.cli.admin import help_files
 from synapse_git.cli.admin.install import in_submodules_too, other_sides, places, stranded_hooks
@@ -32,6 +32,8 @@ from synapse_hooks.agents.agent_settings import PLUGIN
 from synapse_hooks.git import install as git_hooks
 
 _IDS = ("worktree", "repository", checkout_ids.HUB, checkout_ids.LATER_HUBS)
+# The folders of the state directory that quote prompts.
+_PROMPT_FOLDERS = ("tasks", "keys", "notices")
 _SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.NAME, fork_points.NAME)
 
 
@@ -41,7 +43,7 @@ def uninstall(context: Context, everywhere: bool) -> int:
     """Remove the guard from this repository, or from all of them.
 
     Earlier hooks and settings are restored, byte for byte. Claims stay until they are released or expire. `setup`
-    leaves this repository alone from then on, until you run `install` here.
+    leaves this repository alone from then on, until you run `install` here. --all also deletes the kept prompts.
     """
     if everywhere:
         return _uninstall_everywhere(context)
@@ -74,13 +76,29 @@ def _uninstall_everywhere(context: Context) -> int:
             lines.append("removed the manual page and completion")
     except OSError as error:
         failed.append(f"{error.filename}: {error.strerror}")
+    try:
+        if _delete_prompts(context.env):
+            lines.append("deleted the kept prompts. An edit history still has the first words of each")
+    except OSError as error:
+        failed.append(f"{error.filename}: {error.strerror}")
     lines += [f"NOT removed: {failure}" for failure in failed]
     plugin = PLUGIN if agent_hooks.leaves_plugin(context.env) else ""
     if plugin:
         lines.append(f"Only Claude Code can remove our plugin. If you installed it: claude plugin uninstall {plugin}")
     document = {"agents": agents, "repositories": repositories, "failed": failed, "plugin": plugin}
     context.answer(document, "\n".join(lines) or "there were no hooks of ours: nothing to do")
+    if not context.json:  # it has just answered us
+        output.message("note: the hub still runs, with its claims and teams. To stop it: synapse-git hub stop")
     return EXIT_REFUSED if failed else 0
+
+
+def _delete_prompts(env: Mapping[str, str]) -> bool:
+    """Delete the prompts that were kept for `status` and takeovers. Tell whether there were any. Raises: OSError."""
+    folders = [f"{hub_process.state_dir(env)}/{name}" for name in _PROMPT_FOLDERS]
+    existing = list(filter(os.path.isdir, folders))
+    for folder in existing:
+        shutil.rmtree(folder)
+    return bool(existing)
 
 
 def _guarded_roots(context: Context) -> list[str]:

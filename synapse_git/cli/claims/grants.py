@@ -28,7 +28,9 @@ def check_protection(context: Context, granted: Claim) -> None:
         return
     worktree_setup.restore_guard(context, here)
     if not here.installed():
-        output.message("note: nothing stops others' commits yet, since the hooks are not installed: synapse-git install")
+        output.message(
+            "note: nothing stops others' commits yet, since the hooks are not installed: synapse-git install"
+        )
     with suppress(SynapseError):  # the grant stands, even if the hub has stopped since
         for note in (*_overlaps_with_shared(context, granted), *_holders_in_other_worktrees(context, granted)):
             output.message(f"note: {note}")

@@ -25,8 +25,7 @@ def next_step(root: str, env: Mapping[str, str]) -> str:
         return f"start {' or '.join(names)} as usual: agents claim files by editing them"
     if stuck := sorted({name for name, state in states if state in ("off", "outdated")}):
         return f"the hooks of {' and '.join(stuck)} need attention: synapse-git agents status"
-    found = [name for name in PROGRAMS if install.is_on_path(name, env)]
-    return f"next, add hooks to your coding agents: synapse-git agents install {' '.join(found) or 'NAME'} --user"
+    return "Your coding agents have no hooks yet. Next: synapse-git setup"
 
 
 def _asking(states: set[tuple[str, str]]) -> list[str]:

@@ -96,6 +96,23 @@ def _claim_denied(event: Event) -> str:
     return f"{event['agent']} waited for {_changed(event)}{_owners(event)}"
 
 
+def wait(denial: Event, reader: Reader, *, is_over: bool) -> str:
+    """Describe a refused claim whose command went on to wait."""
+    event = _addressed(denial, reader)
+    verb = "wait" if event["agent"] == "you" else "waits"
+    if is_over:
+        verb = "waited"
+    return f"{event['agent']} {verb} for {_changed(event)}{_owners(event)}"
+
+
+def run_ended(release: Event, claim: Event) -> str:
+    """Describe the release of a run's ``claim``. Without a chosen name, its note says what it ran."""
+    run = texts.task(claim["task_id"]) if texts.is_chosen(claim["task_id"]) else f"`{texts.said(claim['note'])}`"
+    if why := release.get("reason_text"):
+        return f"{run} failed, and released {output.paths(claim)}: {texts.said(why)}"
+    return f"{run} ended, and released {output.paths(claim)}"
+
+
 def _guard_denied(event: Event) -> str:
     if event.get("moved"):
         return f"{event['agent']} moved {_changed(event)} to other commits{_owners(event)}"
@@ -136,8 +153,8 @@ def _foreign_edit(event: Event) -> str:
         return f"{event['agent']} changed {_changed(event)}{_owners(event)}"
     if holders and all(holder["task_id"].startswith(AUTOMATIC) for holder in holders):
         writers = ", ".join(dict.fromkeys(holder["owner"] for holder in holders))
-        return f"{_changed(event)} changed outside of any agent, after an edit by {writers}"
-    return f"outside of any agent, somebody changed {_changed(event)}{_owners(event)}"
+        return f"{_changed(event)} changed after an edit by {writers}; the writer is unknown"
+    return f"{_changed(event)} changed{_owners(event)}; the writer is unknown"
 
 
 def _lost(event: Event) -> str:
@@ -159,7 +176,9 @@ def _registered(event: Event) -> str:
     root = repo_paths.show(repo_paths.from_wire(event["root"]))
     if event.get("gone"):
         return f"worktree {root} is gone"
-    return f"worktree {root} is checked by {', '.join(event['layers']) or 'nothing'}"
+    if not event["layers"]:
+        return f"worktree {root} has no hooks"
+    return f"worktree {root} is checked by {', '.join(event['layers'])}"
 
 
 def _owners(event: Event) -> str:

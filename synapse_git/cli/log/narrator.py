@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from synapse_git.agents import agent_names
@@ -43,14 +44,21 @@ class Narrator:
     """Takes events in their order. ``amends``: the lines are not printed yet, so later events may change them.
 
     ``verbose``: also tell of the claims that edits take, and of what checks each worktree.
+    ``waiting``: the agent and task of each claim that waits now.
     """
 
-    def __init__(self, reader: Reader, *, amends: bool, verbose: bool = False) -> None:
+    def __init__(
+        self, reader: Reader, *, amends: bool, verbose: bool = False, waiting: Collection[tuple[str, str]] = ()
+    ) -> None:
+        self._waiting = waiting
         self._verbose = verbose
         self._reader = reader
         self.amends = amends
         # By namespace and task: the claims without a name.
         self._claims: dict[tuple[str, str], _Claim] = {}
+        self._runs: dict[tuple[str, str], Event] = {}
+        # By agent and task: a refused claim that may turn out to be a wait, and its line.
+        self._denials: dict[tuple[str, str], tuple[Event, Line]] = {}
         # By agent: its last refusal, and the line that tells it.
         self._last_refusals: dict[str, tuple[Event, Line]] = {}
         self._refusal_lines: dict[str, Line] = {}
@@ -67,10 +75,35 @@ class Narrator:
             return None
         if event["kind"] == "worktree_registered" and (event["layers"] or event.get("gone")) and not self._verbose:
             return None
-        text = lines.in_words(event, self._reader)
-        if text and event["kind"] in ("claim_denial", "guard_denial"):
+        text = self._follow_run(event) or lines.in_words(event, self._reader)
+        if text and event["kind"] == "claim_denial":
+            return self._denied(event, Line(event["at"], text))
+        if text and event["kind"] == "guard_denial":
             return self._refused(event, Line(event["at"], text))
         return Line(event["at"], text) if text else None
+
+    def _follow_run(self, event: Event) -> str:
+        """Remember each run's claim. Return the text for its end, and '' for any other event."""
+        if event["kind"] == "claim_granted" and event["claim"].get("process"):
+            claim = event["claim"]
+            self._runs[claim["namespace"], claim["task_id"]] = claim
+            if denied := self._denials.pop((claim["owner"], claim["task_id"]), None):
+                denial, line = denied
+                line.text = lines.wait(denial, self._reader, is_over=True)
+        elif event["kind"] in ("claim_released", "lease_expired"):
+            run = self._runs.pop((event["namespace"], event["task_id"]), None)
+            if run and event.get("by") == run["owner"]:
+                return lines.run_ended(event, run)
+        return ""
+
+    def _denied(self, event: Event, line: Line) -> Line | None:
+        """Tell of a refused claim. The journal has such an event at the start of each wait, too."""
+        key = event["agent"], event["task_id"]
+        if self.amends:
+            self._denials[key] = event, line
+            if key in self._waiting and not event["task_id"].startswith(COMMAND):
+                line.text = lines.wait(event, self._reader, is_over=False)
+        return self._refused(event, line)
 
     def _granted(self, at: float, claim: Event) -> Line | None:
         key = claim["namespace"], claim["task_id"]

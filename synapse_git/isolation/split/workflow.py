@@ -116,9 +116,11 @@ class Split:
 
     def _check_movable(self, commit: str) -> None:
         work, request = self.work, self.request
-        if obstacles := moving.obstacles(work, request.writer, ignores_names=request.force):
+        if obstacles := moving.obstacles(work, request.writer, ignores_names=request.force, actor=request.agent):
             fix = "Split once those files are committed. To see who wrote the lines: synapse-git diff"
-            if not request.force and not moving.obstacles(work, request.writer, ignores_names=True):
+            if not request.force and not moving.obstacles(
+                work, request.writer, ignores_names=True, actor=request.agent
+            ):
                 fix = "Split once those files are committed. To move the changes anyway, add --force"
             raise NotMovable(obstacles, fix)
         if request.start and (obstacles := [*start_point.obstacles(work, request.writer, commit, request.start)]):

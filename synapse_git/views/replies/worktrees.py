@@ -68,12 +68,14 @@ class RunningWait(Wait, frozen=True, kw_only=True):
     """A wait of ``agent``, listed under the id ``worktree``.
 
     ``task``, ``epoch``: the claim in its way; '' if it only waits for the end of the holder's turn or run.
+    ``own_task``: the task that it wants to claim; '' for a `check`.
     """
 
     agent: str
     worktree: str
     task: str = ""
     epoch: int = 0
+    own_task: str = ""
 
 
 class Worktrees(Struct, frozen=True):

@@ -86,7 +86,7 @@ def test_whoever_waits_sees_for_whom(place: Box, running: Running) -> None:
             and "waiting up to 1 s for ana, as number 2 in the queue … (Ctrl-C to cancel)" in second.err
         )
         first.send_signal(signal.SIGINT)
-        assert first.wait() == 130
+        assert first.wait() == -signal.SIGINT  # a shell reports 130, and ends its loop
     assert "no messages" in place.synapse("inbox", agent="ana").out
 
 
@@ -169,3 +169,16 @@ def test_work_that_only_one_is_to_take(place: Box) -> None:
     assert place.synapse("release", "issue-214", agent="ana").code == 0
     assert place.synapse("claim", "--name", "issue-214", agent="ben").code == 0
     assert place.synapse("claim", "--name", "a", "b", agent="ben").code == 2
+
+
+def test_a_lost_lock_is_reported_while_its_command_goes_on(place):
+    line = [PROGRAMS / "synapse-git", "with", "deploy", "--", "sh", "-c", "echo began; exec cat"]
+    pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+    with subprocess.Popen(line, cwd=place.cwd, env=place.env, text=True, **pipes) as holder:
+        holder.stdout.readline()
+        assert place.synapse("with", "deploy", "--wait", "0", "--", "true").code == 1
+        (claim,) = place.synapse("status", "--json").json()["claims"]
+        place.done("synapse-git", "release", "-t", claim["task_id"], "--force", "--reason", "stuck")
+        assert "the lock deploy was lost" in holder.stderr.readline()
+        assert holder.communicate("still running") == ("still running", "")
+    assert holder.returncode == 0

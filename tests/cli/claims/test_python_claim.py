@@ -54,6 +54,38 @@ def test_the_example_fleet_commits_nothing_of_a_failed_task(box, repo):
     assert "search" in box.done("git", "stash", "list")
 
 
+def test_the_examples_commit_nothing_after_ctrl_c(box, repo):
+    exits_with_0 = "#!/bin/sh\ntrap '' INT; echo half >>src/a.py; kill -INT 0; sleep 1\n"
+    claude = box.write("stand-in/claude", exits_with_0, cwd=box.home)
+    claude.chmod(0o755)
+    env = box.env | {"PATH": f"{claude.parent}:{box.env['PATH']}"}
+    before = box.done("git", "rev-list", "--branches")
+    for line in ([sys.executable, DOCS / "fleet.py"], ["bash", DOCS / "worker.sh", "job", "exec claude", "src"]):
+        ended = subprocess.run(line, cwd=repo, env=env, start_new_session=True, capture_output=True, timeout=120)
+        assert ended.returncode != 0 and box.done("git", "rev-list", "--branches") == before, ended
+    assert "half" in (repo / "src/a.py").read_text()
+    assert "Add a login" not in box.done("synapse-git", "log")
+
+
+def test_the_example_worker_lands_only_claimed_files_on_master(box, repo):
+    box.done("sh", "-c", "git branch -m master && git worktree add -q ../eva")
+    eva = repo.parent / "eva"
+    stray = box.run("sh", DOCS / "worker.sh", "job", "echo new | tee src/new stray", "src", cwd=eva)
+    assert stray.code == 1 and "outside its claim" in stray.err and "stray" in stray.err
+    box.done("sh", DOCS / "worker.sh", "job", "echo new >src/new", "src", cwd=eva)
+    assert box.done("git", "diff", "--name-only", "master~", "master").split() == ["src/new"]
+
+
+def test_first_guesses_work_or_raise_an_error_about_python(box, repo):
+    def enter(arguments):
+        return box.run(sys.executable, "-c", f"import synapse_git\nwith synapse_git.claim({arguments}): pass")
+
+    assert enter("'src', wait='10m'").code == 0
+    for arguments, hint in (("'src/*.py'", "glob"), ("['src']", "*paths"), ("'src', wait='soon'", "duration")):
+        error = enter(arguments).err.splitlines()[-1]
+        assert error.startswith("synapse_git") and hint in error and "synapse-git run" not in error
+
+
 def test_a_late_worker_cannot_touch_the_next_attempt(box, repo):
     assert "the retry has finished" in box.done(sys.executable, "-c", LATE_WORKER)
 

@@ -126,3 +126,38 @@ def test_the_printed_wait_claims_what_was_typed(place):
     place.done("sh", "-c", refused.err.partition("or wait: ")[2])
     (claim,) = hub_client.claims(place.env, agent="bob", task_id="search")
     assert (claim["worktree"], claim["paths"]) == ("", ["docs", "src/a.py"])
+
+
+def test_looking_at_a_failed_task_keeps_its_checkpoint_until_it_is_dismissed(box, repo):
+    box.synapse("run", "-t", "job", "src", "--", "sh", "-c", "synapse-git checkpoint --data STEP7; exit 1")
+    shown = box.synapse("status", "-t", "job")
+    assert shown.code == 1 and "unfinished" in shown.out and "STEP7" in shown.out
+    assert box.synapse("release", "-t", "job").code == 1  # as a script's trap would
+    assert box.synapse("checkpoint", "--show", "-t", "job").json() == "STEP7"
+
+    box.done("sh", "-c", shown.err.rpartition("To give it up: ")[2])
+    assert "job" not in box.synapse("status").out
+    assert box.synapse("run", "-t", "job", "src", *SHOW).json() is None
+
+
+def test_status_explains_a_suspended_run_and_its_waiter(box, repo):
+    line = [PROGRAMS / "synapse-git", "run", "-t", "next", "src", "--", "true"]
+    with running(box, "-t", "job", "src") as (_, command):
+        waiter = subprocess.Popen(line, cwd=repo, env=box.env, stderr=subprocess.DEVNULL)
+        until(lambda: "has not started" in box.synapse("status", "next").err, 60)
+        assert "run-next waits for src" in box.synapse("log").out
+        assert box.synapse("release", "--dismiss", "job").code == 1
+
+        os.kill(command, signal.SIGSTOP)
+        shown = box.synapse("status", "job").out
+        os.kill(command, signal.SIGCONT)
+        assert "is suspended" in shown and f"kill -CONT {command}\n" in shown and "run-next" in shown
+        assert f"{command} (cat) is running" in box.synapse("status", "job").out
+    assert waiter.wait(60) == 0
+    log = box.synapse("log").out
+    assert "run-next waited for src" in log and "task job ended, and released src" in log
+
+
+def test_paths_are_counted_before_any_is_looked_at(place):
+    ended = place.synapse("run", "src/*.py", *map(str, range(5000)), "--", "true")
+    assert "5001 paths" in ended.err and ended.code != 0

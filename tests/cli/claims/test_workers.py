@@ -21,7 +21,7 @@ def test_a_scripts_own_edit_is_logged_without_an_alarm_until_the_file_is_put_bac
     assert "changed" not in box.done("synapse-git", "inbox", agent="bob")
     assert "somebody changed" not in box.synapse("status").text
     box.write("src/b.py", original)
-    until(lambda: "outside of any agent" in box.done("synapse-git", "inbox", agent="bob"))
+    until(lambda: "the writer is unknown" in box.done("synapse-git", "inbox", agent="bob"))
 
 
 def test_release_all_includes_names_and_an_epoch_is_for_one_task(box, repo):

@@ -79,5 +79,5 @@ def test_a_change_by_hand_names_a_claim_only_if_that_was_taken_by_hand():
         holders = [{"owner": "claude-1", "task_id": task}]
         return {"kind": "foreign_edit", "at": 0, "agent": "", "paths": ["a"], "holders": holders}
 
-    assert told(changed("auto:1")) == ["a changed outside of any agent, after an edit by claude-1"]
+    assert told(changed("auto:1")) == ["a changed after an edit by claude-1; the writer is unknown"]
     assert "held by claude-1 (task login)" in told(changed("login"))[0]

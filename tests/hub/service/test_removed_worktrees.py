@@ -34,7 +34,7 @@ def test_removed_worktrees_are_forgotten_and_their_turns_and_losses_stay(box, re
     box.stop_hub()
     assert listed(box) == ["again", "moved", "repo", "unmounted"]
     assert "work in removed" in box.done("synapse-git", "turns")
-    assert "is checked by nothing" not in box.done("synapse-git", "log")
+    assert "has no hooks" not in box.done("synapse-git", "log")
     box.done("synapse-git", "recover", "removed.txt")
     assert (repo / "removed.txt").read_text() == "written in removed\n"
 

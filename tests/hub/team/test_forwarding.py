@@ -291,7 +291,7 @@ def test_names_are_converted_in_fields_and_never_in_text(team: Pair) -> None:
         assert release.json()["detail"] == "task ana is held by a/ana, not by ben"
         assert "synapse-git send --to a/ana" in release.json()["fix"]
         edit = await team.b.commits("src/a.py")
-        assert edit.json()["detail"] == "a/ana is working on 1 of these files"
+        assert edit.json()["detail"] == "a/ana has claimed src/a.py"
 
     asyncio.run(play())
 

@@ -51,6 +51,12 @@ def test_an_agent_takes_its_changes_and_the_environment_to_a_branch(box, repo, o
     assert "create mode 100755 run" in summary and "src/{a.py => moved.py}" in summary
 
 
+def test_an_agent_splits_what_it_has_edited_in_the_same_call(box, repo, one):
+    SimulatedAgent(box, repo, "s2").run("echo >>src/b.py && synapse-git split second")
+    assert box.done("git", "status", "--short") == " M long.txt\n"
+    assert box.done("git", "status", "--short", cwd=repo.with_name("repo-second")) == " M src/b.py\n"
+
+
 def test_the_person_moves_an_agents_changes_and_the_agent_is_told(box, repo, one):
     outside = repo.parent / "outside"
     (virtualenv(box, outside) / "shop.pth").write_text(f"{repo}/src\n")

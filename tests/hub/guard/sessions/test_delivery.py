@@ -150,7 +150,7 @@ def test_a_breach_of_a_claim_right_after_a_loss_is_news_of_its_own(box, repo):
     assert "has taken away" in told
     assert "which you hold" not in told
     box.write("src/a.py", "by the user\n")
-    until(lambda: "was changed outside of any agent" in holder.event("UserPromptSubmit").told)
+    until(lambda: "has changed; the writer is unknown" in holder.event("UserPromptSubmit").told)
 
 
 def test_the_commands_in_a_loss_notice_work_and_overwrite_nothing(box, repo):
