@@ -141,7 +141,10 @@ _BEN = {"agent": "ben", "worktree": "wt:1", "namespace": "n", "paths": ["src/a"]
 def test_each_kind_of_event_is_a_line_for_people(event: dict[str, object], said: str) -> None:
     """The log names who, what and against whom; a kind unknown to this version is printed as it is."""
     at = 1_700_000_000.0
-    line = str(Narrator(Reader("ana@laptop"), amends=False, verbose=True).tell({"at": at, **event}))
+    common = {"at": at}
+    if event["kind"].startswith(("claim_", "lease_")):
+        common |= {"namespace": "shop", "task_id": "speed"}
+    line = str(Narrator(Reader("ana@laptop"), amends=False, verbose=True).tell(common | event))
     assert line.startswith(time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at)) + "  " + said)
 
 
