@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import later_sessions
 from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.undo import approved_undos
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.undo_key import reasons, redoing, standing_undos
@@ -38,7 +39,7 @@ class Undoing(NamedTuple):
     checkout_at: Callable[[str], Checkout]
     after: Callable[[Checkout, Request, Outcome, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
-    check_removal: Callable[[str, str, Sequence[str]], None]
+    check_removal: Callable[[str, Checkout, str, Sequence[str]], None]
     after_redo: Callable[[Checkout, Sequence[Change]], None]
 
     def undo(
@@ -53,13 +54,14 @@ class Undoing(NamedTuple):
         ``check``: sees the checkout as the undo will, and stops it by raising. ``accepts``: see `undo.undo`.
         """
         here, began = self.checkout_at(root), time.time()
-        _check_owner(here, request.actor, request.writer)
+        if not approved_undos.is_approved(os.environ, here.root, request):
+            _check_owner(here, request.actor, request.writer)
         with undo_memory.reporting_shortage() as before_writing:
             if request.actor and request.committed and not (request.dry_run or request.lists_changes):
                 with self._recording(here, "undo") as (recorder, cause_of):
                     planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
                 self.check_claims(request.actor, here, [file.path for file in (planned.preview or planned).done])
-            require_yes = partial(self.check_removal, request.actor, "undo --force") if request.actor else None
+            require_yes = partial(self.check_removal, request.actor, here, "undo --force") if request.actor else None
             with self._recording(here, "undo") as (recorder, cause_of):
                 if check:
                     check(Work.of(recorder))
@@ -79,7 +81,7 @@ class Undoing(NamedTuple):
             # This may ask the owner of a team's project, so no lock is held.
             if request.actor and not request.dry_run:
                 self.check_claims(request.actor, here, standing.paths)
-            require_yes = partial(self.check_removal, request.actor, "redo") if request.actor else None
+            require_yes = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
             with self._recording(here, "redo") as (recorder, cause_of):
                 redone, changes = redoing.redo(recorder, request, cause_of, require_yes, before_writing=before_writing)
             if changes:

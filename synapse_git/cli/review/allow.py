@@ -1,4 +1,4 @@
-"""``allow``: the person says yes to an agent's call that was refused only because their own work is at stake."""
+"""``allow``: the person says yes to an agent's call that puts their own work at stake, or an idle agent's."""
 
 from __future__ import annotations
 
@@ -29,10 +29,11 @@ _HOW_LONG = "Requests expire after ten minutes, or when their session ends"
 def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> int:
     """Approve an agent's blocked command, once.
 
-    A call that would discard or commit only your own work needs your approval. This shows the call and asks you to
-    confirm; in a script it does not ask. The approval covers one run of exactly that command, in that session,
-    within ten minutes. Then tell the agent to repeat it. If several calls are waiting, they are listed and none is
-    allowed. Agents cannot run this, and it cannot override a refusal that protects another agent.
+    A call that would discard or commit your work, or an idle agent's, needs your approval. This shows the call and
+    asks you to confirm; in a script it does not ask. The approval covers one run of exactly that command, in that
+    session, within ten minutes, and whatever else the question says. Then tell the agent to repeat it. If several
+    calls are waiting, they are listed and none is allowed. Agents cannot run this, and it cannot override a refusal
+    that protects a working agent. In Codex and Gemini CLI you can type just `allow` as your next prompt instead.
 
     \b
       synapse-git allow         # review the waiting call
@@ -94,12 +95,9 @@ def _listed(calls: Sequence[PendingCall]) -> str:
 
 
 def _shown(call: PendingCall) -> str:
-    """The command is never cut: the yes is for all of it."""
     age = texts.span(time.time() - call.at)
-    lines = [f"{texts.said(call.agent)}, {age} ago, in {repo_paths.show(call.directory)}:"]
-    lines += [f"  $ {texts.said(line, most=None)}" for line in call.command.split("\n")]
-    lines += [f"  {texts.said(line, most=None)}" for line in texts.for_person(call.reason).split("\n")]
-    return "\n".join(lines)
+    heading = f"{texts.said(call.agent)}, {age} ago, in {repo_paths.show(call.directory)}:"
+    return "\n".join([heading, *call.for_person()])
 
 
 def _document(allowed: PendingCall | None, waiting: Sequence[PendingCall]) -> dict[str, Any]:

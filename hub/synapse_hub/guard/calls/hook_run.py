@@ -16,6 +16,7 @@ class HookRun(NamedTuple):
 
     ``attended``: a person is known to see the agent's prompts. ``hookless``: Git runs no hooks in the agent's shell.
     ``leaves_commands``: see `Dialect`. ``unattended``: it is known that nobody sees its prompts.
+    ``takes_word``: the person can say yes with the prompt ``allow``.
     """
 
     author: Author
@@ -26,6 +27,7 @@ class HookRun(NamedTuple):
     hookless: bool = False
     leaves_commands: bool = False
     unattended: bool = False
+    takes_word: bool = False
 
     @property
     def agent(self) -> str:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, consent
+from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import AUTOMATIC
 from synapse_git.repo.checkout import Checkout
@@ -31,15 +32,15 @@ class BeforeUndo:
             raise Rejected(problem["reason"], detail, "Nothing was changed. Tell the user, or try again later")
         self._require(agent, self._claims.persons.questions(agent, here, paths), "SCOPE_CONFLICT")
 
-    def check_removal(self, agent: str, command: str, files: Sequence[str]) -> None:
+    def check_removal(self, agent: str, here: Checkout, command: str, files: Sequence[str]) -> None:
         """Removing the person's lines from ``files`` needs their yes. Raises: Rejected."""
         shown = texts.few([repo_paths.show(path) for path in files])
         question = f"synapse-git {command} would discard the user's uncommitted edits in {shown}."
-        self._require(agent, [question], "NOT_OWNER")
+        self._require(agent, [consent.about_work(PERSON, Degree.DISCARD, here.root, files, question)], "NOT_OWNER")
 
-    def _require(self, agent: str, questions: Sequence[str], reason: str) -> None:
+    def _require(self, agent: str, stakes: Sequence[Stake], reason: str) -> None:
         try:
-            ApprovalWithinCall(self._env, agent).require(questions)
+            ApprovalWithinCall(self._env, agent).require(stakes)
         except Objection as objection:
             question, _, fix = str(objection).partition("\n")
             raise Rejected(reason, f"Nothing was changed. {question}", fix.replace("\n", " ")) from objection

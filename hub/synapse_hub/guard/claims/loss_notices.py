@@ -22,8 +22,10 @@ class LossNotices:
         """``restored``: the hub has put it all back, so this replaces the first notice. Raises: CheckoutError."""
         notices = self._sessions.notices
         readers = loss.writer.agents if view == "caused" else self._listeners
-        for agent in map(self._sessions.listener, readers):
-            notices.post(agent, self._notice(loss, view, restored=restored))
+        for reader in readers:
+            agent = self._sessions.listener(reader)
+            told = _part_of(loss, reader) if view == "agreed" else loss
+            notices.post(agent, self._notice(told, view, restored=restored))
             notices.cover(agent, "loss", self._history.store, loss.root, loss.paths)
             if restored:
                 notices.withdraw(agent, [self._notice(loss, view, restored=False)])
@@ -41,3 +43,12 @@ class LossNotices:
             view=view,
             restored=restored,
         )
+
+
+def _part_of(loss: Loss, agent: str) -> Loss:
+    """Leave out the files in which only others have lost work."""
+    entries = []
+    for stored in loss.entries:
+        if any(victim.may_be(agent) or victim.passed_to for victim in stored.entry.victims):
+            entries.append(stored)
+    return loss._replace(entries=entries)

@@ -6,12 +6,14 @@ import time
 from collections.abc import Callable, Sequence
 from weakref import WeakKeyDictionary
 
+from synapse_git.agents.consent import Degree
 from synapse_git.history.lines.line_matching import unwrapped
 from synapse_git.history.recording.recorder import Change, Recorder
 from synapse_git.history.recovery import losses
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.core.foreign_edits import Seen
+from synapse_hub.guard.claims.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S, LossReports
 from synapse_hub.guard.transport.event_loop import EventLoop
@@ -37,7 +39,9 @@ class Publisher:
         reports: LossReports,
         lines: LineClaims,
         on_changes: Callable[[Checkout, Sequence[Change]], None],
+        approved_calls: ApprovedCalls,
     ) -> None:
+        self._approved_calls = approved_calls
         self._lines = lines
         self._on_changes = on_changes
         self._services = services
@@ -86,10 +90,13 @@ class Publisher:
         return Seen(path, change.at, writers, restored=entry.clean and bool(entry.after.mode))
 
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: Change) -> bool:
-        """Has an agent written beside the holder's lines, or only formatted what another one holds by its edits?"""
+        """Has an agent written with a yes or beside the holder's lines, or only formatted what edits have claimed?"""
         agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
         if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
             return False
+        calls = self._approved_calls(agents, change.entry.at)
+        if all(is_approved(calls, claim.owner, Degree.KEEP, here.root, change.path) for claim in claims):
+            return True
         if any(self._lines.held_by_starters(agent, here, [here.spell(change.path)]) for agent in agents):
             return True
         if all(self._lines.giving_way(agent, here, recorder, [change.path]) for agent in agents):

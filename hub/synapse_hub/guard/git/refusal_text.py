@@ -12,6 +12,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.reset_reverts import Reverted
+from synapse_hub.guard.claims import holders
 from synapse_hub.guard.rules.model.facts import Place
 from synapse_hub.guard.rules.verdicts.advice import commit_lines, git_only_options, message, with_options
 from synapse_hub.guard.shell.model.effects import CommitOptions
@@ -91,7 +92,7 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     if not change.by_agent:
         lines += [texts.takeover(item) for item in conflicts if item.get("quiet_s")]
     if problem and change.by_agent:
-        lines.append("The user can let it through. If they run the same command in their terminal, it shows them how.")
+        lines.append(holders.ONLY_THE_USER)
     elif problem:
         lines.append(f'To override (this is logged):  {OVERRIDE}="why" {change.operation.again}')
     return "\n".join(lines)

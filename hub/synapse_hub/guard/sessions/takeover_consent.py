@@ -6,17 +6,14 @@ import time
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
 from synapse_git.agents.agent_tasks import AgentTask
+from synapse_git.agents.consent import Stake, Topic
 from synapse_git.agents.programs import program_of
-from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import texts
-from synapse_git.base.bounded import trim
-from synapse_git.base.constants import ALLOW_SECONDS
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.guard.sessions.approvals import TAKING_YES
 from synapse_hub.guard.sessions.registry import Sessions, top
 
-_MAX_APPROVALS = 100
+_WILL_BE_TOLD = "That session will be told."
 
 
 class TakeoverConsent:
@@ -24,18 +21,9 @@ class TakeoverConsent:
 
     def __init__(self, sessions: Sessions) -> None:
         self._sessions = sessions
-        # By session id and question: the Unix time of the yes.
-        self._approved: dict[tuple[str, str], float] = {}
 
-    def note_approval(self, call: RunningCall) -> None:
-        """Keep a yes for a retry. In a sandbox the first attempt fails, and the person should not be asked again."""
-        for line in "\n".join(call.reasons).splitlines():
-            if line.endswith(TAKING_YES):
-                self._approved[self._sessions.id_of(call.agent), line] = call.began
-                trim(self._approved, _MAX_APPROVALS)
-
-    def question(self, actor: str, name: str) -> str:
-        """What to ask before ``actor`` takes over from the session ``name``; '' if nobody need be asked.
+    def question(self, actor: str, name: str) -> Stake | None:
+        """What to ask before ``actor`` takes over from the session ``name``; None if nobody need be asked.
 
         Raises:
             Rejected: the takeover is not possible, also with a yes.
@@ -53,15 +41,12 @@ class TakeoverConsent:
             earlier = sessions.get(name)
             # Its prompts may be about any checkout in which it has been.
             if not earlier or set(earlier.places) <= {*earlier.made, *sessions.places_of(top(actor))}:
-                return ""
+                return None
         question = (
             f"{texts.said(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
-            f"and reads the user's prompts to {shown}. {TAKING_YES}"
+            f"and reads the user's prompts to {shown}. {_WILL_BE_TOLD}"
         )
-        valid_since = max(time.time() - ALLOW_SECONDS, task.since if task else 0.0)
-        if self._approved.get((sessions.id_of(actor), question), 0.0) > valid_since:
-            return ""
-        return question
+        return Stake(question, Topic.TASK, name, as_of=time.time())
 
     def check_takeover(self, actor: str, name: str) -> None:
         """Refuse a takeover that is not possible, or that lacks its yes. Raises: Rejected."""
@@ -75,7 +60,8 @@ class TakeoverConsent:
             return
         if sessions.has_hooks(holder) and self._is_open(top(holder)):
             taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
-            self._require_yes(actor, f"{texts.said(actor)} would take {taken}, which is still open. {TAKING_YES}")
+            question = f"{texts.said(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
+            self._require_yes(actor, Stake(question, Topic.TASK))
 
     def _is_working(self, name: str, task: AgentTask | None) -> bool:
         """An error stops subagents too, although no hook may say so."""
@@ -94,7 +80,7 @@ class TakeoverConsent:
             return not agent_names.is_over(session)
         return self._sessions.is_live(name)
 
-    def _require_yes(self, actor: str, question: str) -> None:
+    def _require_yes(self, actor: str, stake: Stake) -> None:
         env = self._sessions.env
-        if question not in "\n".join(pending_calls.yes_reasons(env, actor)).splitlines():
-            raise Rejected("NOT_OWNER", question, pending_calls.refuse_running(env, actor, question))
+        if not pending_calls.has_yes(env, actor, stake):
+            raise Rejected("NOT_OWNER", stake.question, pending_calls.refuse_running(env, actor, [stake]))

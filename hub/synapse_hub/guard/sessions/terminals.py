@@ -6,6 +6,7 @@ from synapse_git.base import processes
 from synapse_hub.guard.dialects.agent_event import Dialect
 
 _SERVING = frozenset({"serve", "web", "acp", "app-server", "mcp-server", "--acp", "--server", "--headless"})
+_USUALLY_HEADLESS = ("-p", "--prompt", "--print", "run")
 
 
 def serves_chat(pid: int, dialect: Dialect) -> bool:
@@ -21,6 +22,6 @@ def shows_chat(pid: int, dialect: Dialect) -> bool:
         return False
     for argument in processes.command_line(pid):
         name = argument.partition("=")[0]
-        if name in _SERVING or name in dialect.headless_arguments:
+        if name in _SERVING or name in (dialect.headless_arguments or _USUALLY_HEADLESS):
             return False
     return True

@@ -5,12 +5,13 @@ from __future__ import annotations
 import logging
 import threading
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 
 import msgspec
 
 from synapse_git.agents import pending_calls
+from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -34,7 +35,7 @@ class _SweptFile(msgspec.Struct):
 
 
 class _Refusal(msgspec.Struct):
-    """``paths`` have stopped a commit of ``agent``. ``question``: what the person is asked, '' for a plain denial."""
+    """``paths`` have stopped a commit of ``agent``. ``question`` is only for releases before 0.12.0."""
 
     agent: str
     question: str
@@ -76,17 +77,17 @@ class RefusedSweeps:
             with _failure_logged(here), self._changing(here) as sweep:
                 sweep.files = _swept_files(here, sweep.files, before)
 
-    def note_refusal(self, agent: str, here: Checkout, paths: Collection[str], question: str) -> None:
-        """``paths`` stop a commit of ``agent``, unless the person says yes to ``question``."""
+    def note_refusal(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
+        """``paths`` stop a commit of ``agent``, unless the person says yes."""
         self._refused_in[top(agent)] = here
         with _failure_logged(here), self._changing(here) as sweep:
-            sweep.refusal = _Refusal(agent, question, [*map(repo_paths.to_bytes, paths)])
+            sweep.refusal = _Refusal(agent, "", [*map(repo_paths.to_bytes, paths)])
 
     def note_approval(self, call: RunningCall) -> None:
         """After a yes the files stay staged, also if the commit has failed."""
         if here := self._refused_in.get(top(call.agent)):
             with _failure_logged(here), self._changing(here) as sweep:
-                if sweep.refusal and _is_among(sweep.refusal, "\n".join(call.reasons)):
+                if sweep.refusal and _is_among(sweep.refusal, call.stakes):
                     sweep.refusal = None
 
     def before_staging(self, agent: str, here: Checkout, command: str, named: Collection[str]) -> None:
@@ -110,7 +111,7 @@ class RefusedSweeps:
 
     def _pending(self, refusal: _Refusal) -> list[pending_calls.PendingCall]:
         calls = pending_calls.stored(self._sessions.env)
-        return [call for call in calls if call.agent == refusal.agent and _is_among(refusal, call.reason)]
+        return [call for call in calls if call.agent == refusal.agent and _is_among(refusal, call.stakes)]
 
     def _restore(self, here: Checkout, sweep: _Sweep, refusal: _Refusal, kept: Collection[str] = ()) -> None:
         entries = {}
@@ -158,8 +159,13 @@ def _swept_files(
     return files
 
 
-def _is_among(refusal: _Refusal, questions: str) -> bool:
-    return bool(refusal.question) and refusal.question in questions
+def _is_among(refusal: _Refusal, stakes: Iterable[Stake]) -> bool:
+    """Is the person asked about committing the files that have stopped the commit?"""
+    paths = set(map(repo_paths.from_bytes, refusal.paths))
+    for stake in stakes:
+        if stake.holder == PERSON and stake.degree is Degree.KEEP and not paths.isdisjoint(stake.paths):
+            return True
+    return False
 
 
 @contextmanager
