@@ -12,7 +12,8 @@ from typing import Generic, TypeVar
 import msgspec
 
 from synapse_git.agents import agent_names
-from synapse_git.base.constants import COMMAND, MAX_WAITERS
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import MAX_WAITERS
 from synapse_hub.core import refusals
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.commands import TakeClaim
@@ -72,7 +73,7 @@ class WaitingRoom(Generic[T]):
         owners = frozenset(
             conflict.claim.process or conflict.claim.owner
             for conflict in refusal.conflicts
-            if not conflict.claim.revoked and not conflict.claim.task_id.startswith(COMMAND)
+            if not conflict.claim.revoked and conflict.claim.kind is not ClaimKind.COMMAND
         )
         if self._reaches(owners, stalled):
             owner = refusal.conflicts[0].claim.owner

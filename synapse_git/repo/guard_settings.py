@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.base import files, hub_process, texts
-from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import settings
 from synapse_git.repo.checkout import Checkout, read_projects
@@ -87,7 +87,7 @@ class Policy:
 
     def release_on(self, task_id: str) -> str:
         """When the claim of a task goes back by itself: ``manual`` (never), ``commit`` or ``merge``."""
-        usual = self._release_on or ("commit" if task_id.startswith(AUTOMATIC) else "manual")
+        usual = self._release_on or ("commit" if ClaimKind.of(task_id) is ClaimKind.AUTOMATIC else "manual")
         return max(usual, self._at_least, key=settings.RELEASE_ON.words.index)
 
 

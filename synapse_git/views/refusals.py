@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from synapse_git.base.constants import COMMAND, NAMES_TREE
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import NAMES_TREE
 
 DECLINED = "declined"
 """The ``action`` of a refusal that is no more than a question which got no yes."""
@@ -14,7 +15,7 @@ _SAME_CALL_S = 1.0
 
 def is_wait(worktree: str, task_id: str) -> bool:
     """Is a refused claim only that of a command, such as `land`, which then waits in the queue for a name?"""
-    return worktree == NAMES_TREE and task_id.startswith(COMMAND)
+    return worktree == NAMES_TREE and ClaimKind.of(task_id) is ClaimKind.COMMAND
 
 
 def is_same_call(seconds_later: float, holders: Iterable[str], reason: str) -> bool:

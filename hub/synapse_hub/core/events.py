@@ -11,6 +11,7 @@ from typing import Any, TypeVar, get_args
 import msgspec
 from msgspec.structs import asdict
 
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import WirePath
 from synapse_hub.core.claim import Claim, TaskKey
 
@@ -46,6 +47,11 @@ class Holder(msgspec.Struct, frozen=True, gc=False):
     namespace: str
     task_id: str
     owner: str
+
+    @property
+    def kind(self) -> ClaimKind:
+        """How the claim came about."""
+        return ClaimKind.of(self.task_id)
 
     @property
     def key(self) -> TaskKey:

@@ -9,7 +9,8 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.programs import program_of
-from synapse_git.base.constants import LANDING, MAX_NAMED_CONFLICTS
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.repo_paths import to_wire
 from synapse_hub.core import path_index
 from synapse_hub.core.activity import Activity
@@ -108,7 +109,7 @@ def claims_at(state: State, namespace: str, worktree: str, now: float) -> Claims
 
 def _judged(place: Place, seen: Seen, claim: Claim) -> Finding | None:
     """None: it does not matter. An agent is named only by its own word; whoever is alone is the one who edits."""
-    if claim.task_id.startswith(LANDING):  # the tests of a landing write there
+    if claim.kind is ClaimKind.LANDING:  # the tests of a landing write there
         return None
     takes_back_a_foreign_edit = seen.restored and seen.path in place.activity.foreign
     if seen.at - place.clock_ahead < claim.granted_at or takes_back_a_foreign_edit:

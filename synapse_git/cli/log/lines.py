@@ -9,15 +9,14 @@ from typing import Any
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts, unchecked_changes
-from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING, LANDING_QUEUE
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import HUB_AGENT, LANDING, LANDING_QUEUE
 from synapse_git.cli.common import output, path_display
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
 
 Event = Mapping[str, Any]
 
-UNNAMED = (AUTOMATIC, COMMAND, LANDING)
-"""The prefixes of tasks whose names nobody chose."""
 
 _NAMES = ("agent", "owner", "by", "to", "sender", "giver")
 
@@ -151,7 +150,7 @@ def _foreign_edit(event: Event) -> str:
     holders = event.get("holders", ())
     if event["agent"]:
         return f"{event['agent']} changed {_changed(event)}{_owners(event)}"
-    if holders and all(holder["task_id"].startswith(AUTOMATIC) for holder in holders):
+    if holders and all(ClaimKind.of(holder["task_id"]) is ClaimKind.AUTOMATIC for holder in holders):
         writers = ", ".join(dict.fromkeys(holder["owner"] for holder in holders))
         return f"{_changed(event)} changed after an edit by {writers}; the writer is unknown"
     return f"{_changed(event)} changed{_owners(event)}; the writer is unknown"
@@ -182,10 +181,12 @@ def _registered(event: Event) -> str:
 
 
 def _owners(event: Event) -> str:
-    owners = dict.fromkeys(
-        holder["owner"] + ("" if holder["task_id"].startswith(UNNAMED) else f" ({texts.task(holder['task_id'])})")
-        for holder in event.get("holders", ())
-    )
+    owners: dict[str, None] = {}
+    for holder in event.get("holders", ()):
+        owner = holder["owner"]
+        if ClaimKind.of(holder["task_id"]) is ClaimKind.TYPED:
+            owner += f" ({texts.task(holder['task_id'])})"
+        owners[owner] = None
     return f", held by {', '.join(owners)}" if owners else ""
 
 

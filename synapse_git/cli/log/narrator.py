@@ -7,9 +7,10 @@ from dataclasses import dataclass, field
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC, COMMAND, HUB_AGENT, LANDING, LANDING_QUEUE, NAMES_TREE
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import HUB_AGENT, LANDING_QUEUE, NAMES_TREE
 from synapse_git.cli.log import lines
-from synapse_git.cli.log.lines import UNNAMED, Event
+from synapse_git.cli.log.lines import Event
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
 
@@ -66,7 +67,7 @@ class Narrator:
     def tell(self, event: Event) -> Line | None:
         """None if the event needs no line of its own."""
         claim = event.get("claim") or event
-        is_unnamed = str(claim.get("task_id")).startswith(UNNAMED)
+        is_unnamed = ClaimKind.of(str(claim.get("task_id"))) is not ClaimKind.TYPED
         if is_unnamed and event["kind"] == "claim_granted":
             return self._granted(event["at"], claim)
         if is_unnamed and event["kind"] in ("claim_released", "claim_revoked", "lease_expired"):
@@ -101,7 +102,7 @@ class Narrator:
         key = event["agent"], event["task_id"]
         if self.amends:
             self._denials[key] = event, line
-            if key in self._waiting and not event["task_id"].startswith(COMMAND):
+            if key in self._waiting and ClaimKind.of(event["task_id"]) is not ClaimKind.COMMAND:
                 line.text = lines.wait(event, self._reader, is_over=False)
         return self._refused(event, line)
 
@@ -115,14 +116,18 @@ class Narrator:
         known.claim = claim
         if _is_internal(claim) or (earlier and not new_paths):
             return None
-        if claim["task_id"].startswith(AUTOMATIC) and not self._verbose:
+        if ClaimKind.of(claim["task_id"]) is ClaimKind.AUTOMATIC and not self._verbose:
             return None
         line = None
         if not (self.amends and known.line and at < known.line.at + _FOLD_S):
             line = known.line = Line(at, "")
             known.told = []
         known.told += new_paths
-        purpose = f' for a command: "{texts.said(claim["note"])}"' if claim["task_id"].startswith(COMMAND) else ""
+        purpose = (
+            f' for a command: "{texts.said(claim["note"])}"'
+            if ClaimKind.of(claim["task_id"]) is ClaimKind.COMMAND
+            else ""
+        )
         files = lines.files(known.told, claim["worktree"])
         known.line.text = f"{self._reader.name(claim['owner'])} claimed {files}{purpose}"
         return line
@@ -133,7 +138,7 @@ class Narrator:
         if _is_internal(known.claim if known else event):
             return None
         is_forced = event["kind"] == "claim_revoked" or bool(event.get("forced") and by != owner)
-        if event["task_id"].startswith(AUTOMATIC) and not is_forced and not self._reader.is_person(by):
+        if ClaimKind.of(event["task_id"]) is ClaimKind.AUTOMATIC and not is_forced and not self._reader.is_person(by):
             return None  # the commit or the undo that ended it has a line
         files = lines.files(known.claim["paths"], known.claim["worktree"]) if known else "a claim"
         if event["kind"] == "lease_expired":
@@ -166,4 +171,6 @@ class Narrator:
 def _is_internal(claim: Event) -> bool:
     """Is it one that `land` or `doctor` takes for itself?"""
     is_queue = claim.get("worktree") == NAMES_TREE and claim.get("paths") == [LANDING_QUEUE]
-    return is_queue or claim["task_id"].startswith(LANDING) or claim["owner"].startswith(agent_names.PROOF)
+    return (
+        is_queue or ClaimKind.of(claim["task_id"]) is ClaimKind.LANDING or claim["owner"].startswith(agent_names.PROOF)
+    )

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from synapse_git.agents import agent_names, consent
 from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.claim import comparable
@@ -48,7 +48,7 @@ class BeforeUndo:
     def _without_exempt(self, agent: str, here: Checkout, paths: list[str]) -> list[str]:
         """Leave out what the agent's session holds, and what edits have claimed here: an undo keeps their lines."""
         for claim in self._claims.machine.around(here.namespace(), here.tree()):
-            if claim.task_id.startswith(AUTOMATIC) or agent_names.related(claim.owner, agent):
+            if claim.kind is ClaimKind.AUTOMATIC or agent_names.related(claim.owner, agent):
                 scope = Paths(claim.scope())
                 paths = [path for path in paths if not scope.touch(*comparable(claim.worktree, [path]))]
         return paths

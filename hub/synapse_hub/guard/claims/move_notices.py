@@ -6,7 +6,7 @@ import os
 from collections.abc import Collection, Sequence
 
 from synapse_git.agents import agent_names
-from synapse_git.base.constants import AUTOMATIC, LANDING
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -59,7 +59,7 @@ class MoveNotices:
             files = Spelling(here).all([path for path in held if claim.owner not in commit.writers.get(path, ())])
             if files and (commit.agent or not self._work.runs(claim.owner)):
                 who = "The user" if commit.agent == agent_names.person(self._sessions.env) else commit.agent
-                by_edits = claim.task_id.startswith(AUTOMATIC)
+                by_edits = claim.kind is ClaimKind.AUTOMATIC
                 notice = Committed(here.root, claim.owner, tuple(files), who or "Somebody", tip, by_edits)
                 self._sessions.notices.post(claim.owner, notice)
 
@@ -93,4 +93,4 @@ def _waiting_switches(notices: Notices, agent: str, root: str) -> list[BranchSwi
 
 def is_landing(services: Services, here: Checkout) -> bool:
     """Is a landing under way? It detaches and rebases its own checkout, and reports the result itself."""
-    return any(claim.task_id.startswith(LANDING) for claim in services.claims.in_worktree(here.tree()))
+    return any(claim.kind is ClaimKind.LANDING for claim in services.claims.in_worktree(here.tree()))

@@ -8,7 +8,7 @@ from typing import Any
 
 from synapse_git.agents import agent_tasks, ended_holders, pending_calls
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import AUTOMATIC, COMMAND, LANDING
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.work.adoption import TakenOver
 from synapse_git.changes.work.checkout_work import Work, by, is_called
@@ -102,7 +102,7 @@ class Takeovers:
         names = [claim for claim in self._claims.names() if claim.namespace == here.namespace()]
         held = []
         for claim in (*self._claims.around(here.namespace(), here.tree()), *names):
-            is_commands = claim.process or claim.task_id.startswith((COMMAND, LANDING))
+            is_commands = claim.process or claim.kind in (ClaimKind.COMMAND, ClaimKind.LANDING)
             if is_called(claim.owner, name) and not is_commands:
                 held.append(claim)
         return held
@@ -116,7 +116,7 @@ class Takeovers:
         """
         typed = {}
         for claim in self._held(here, name):
-            if claim.task_id.startswith(AUTOMATIC):
+            if claim.kind is ClaimKind.AUTOMATIC:
                 self._loop.wait(self._claims.end_all([claim]))
             else:
                 typed[claim.key] = self._claims.state().claims.get(claim.key, claim)

@@ -7,7 +7,8 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 
 from synapse_git.base import texts, unchecked_changes
-from synapse_git.base.constants import AUTOMATIC, HUB_AGENT
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.repo_paths import WirePath, from_wire, show
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
@@ -82,7 +83,7 @@ def _is_wait(event: Event) -> bool:
 
 def _is_by_hand(event: ForeignEditSeen) -> bool:
     """The person may change what their agents wrote. If that loses work, `WorkLost` says so."""
-    return not event.agent and all(holder.task_id.startswith(AUTOMATIC) for holder in event.holders)
+    return not event.agent and all(holder.kind is ClaimKind.AUTOMATIC for holder in event.holders)
 
 
 def _what(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSeen) -> str:

@@ -10,7 +10,8 @@ import os
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base.constants import AUTOMATIC, AUTOMATIC_TTL_SECONDS
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import AUTOMATIC_TTL_SECONDS
 from synapse_git.base.repo_paths import paths_to_wire
 from synapse_git.client.claiming import RESERVATION
 from synapse_hub.core.automatic_claims import local_namespace, task_name
@@ -33,7 +34,7 @@ async def move_all(services: Services) -> None:
         if entry is None or not claims.is_in_team(entry.namespace):
             continue
         for claim in claims.in_worktree(worktree):
-            if not claim.task_id.startswith(AUTOMATIC) or claim.task_id.startswith(RESERVATION):
+            if claim.kind is not ClaimKind.AUTOMATIC or claim.task_id.startswith(RESERVATION):
                 continue
             if claims.warns(entry.namespace):
                 if claim.namespace == entry.namespace:
@@ -93,5 +94,5 @@ async def _end_late_grants(services: Services) -> None:
     for namespace in {key[0] for key in unanswered}:
         for claim in services.claims.without_worktree(namespace):
             late = [path for path in paths_of(claim) if (namespace, claim.owner, path) in unanswered]
-            if late and claim.task_id.startswith(AUTOMATIC):
+            if late and claim.kind is ClaimKind.AUTOMATIC:
                 await services.claims.end(claim, comparable(claim.worktree, late))

@@ -16,7 +16,8 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base.bounded import trim
-from synapse_git.base.constants import AUTOMATIC, NAMES_TREE
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import NAMES_TREE
 from synapse_hub.async_writer import transact
 from synapse_hub.core.automatic_claims import paths_within
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
@@ -189,7 +190,7 @@ class MachineClaims:
         now = self._hub.now()
         held = [*self._hub.state.owned(agent, now), *(claim for _, claim in self._leases.own(now))]
         for claim in held:
-            is_automatic = claim.owner == agent and claim.task_id.startswith(AUTOMATIC)
+            is_automatic = claim.owner == agent and claim.kind is ClaimKind.AUTOMATIC
             if is_automatic and claim.namespace == namespace and claim.worktree in ("", worktree):
                 await self.note_taken(claim.key, worktree, paths)
 

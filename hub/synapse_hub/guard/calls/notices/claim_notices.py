@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from synapse_git.base.constants import AUTOMATIC
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.history.recording.recorder import Recorder
@@ -47,7 +47,7 @@ class ClaimNotices:
             return False
         told, root = self._guard.sessions.notices, recorder.tree.root
         # The holder of a typed claim hears that it was breached, also if it knows which lines have changed.
-        is_held_by_edits = bool(tasks) and all(task.startswith(AUTOMATIC) for task in tasks)
+        is_held_by_edits = bool(tasks) and all(ClaimKind.of(task) is ClaimKind.AUTOMATIC for task in tasks)
         for path in paths:
             covered = told.covered(recipient, "loss", root, path)
             if is_held_by_edits:
