@@ -9,9 +9,11 @@ import signal
 import socket
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from tests.bench.measure import Action, Row, medians, process
+from tests.hub.team.far_member import far_pair
 from tests.hub.team.hosts import NAMESPACE, Host, pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
@@ -25,6 +27,9 @@ APART_S = 0.012
 COMMIT_GOAL = 1.1
 EDITS = 60
 EDIT_GOAL = 1.1
+OFFLINE_GOAL = 1.2
+IDLE_S = 6.0
+IDLE_COMMITS = 7
 
 
 def rows(box: Box) -> list[Row]:
@@ -40,7 +45,40 @@ def rows(box: Box) -> list[Row]:
         finally:
             os.kill(pid, signal.SIGCONT)
         member.clear()
-        return [_claims(member), _commits(member), *found]
+        found = [_claims(member), _commits(member), *found]
+    with Box(box.cwd / "far") as other:
+        return found + link_rows(other)
+
+
+def link_rows(box: Box) -> list[Row]:
+    """A commit that no lease covers, after a pause, behind links of several round trips. Then offline."""
+    with (
+        Box(box.cwd / "direct") as direct,
+        pair(direct, direct.cwd, "--edits", "warn") as (_, near),
+        far_pair(box, box.cwd) as (_, far, link),
+    ):
+        commits, changes = {}, {}
+        for name, host in (("near", near), ("far", far)):
+            commits[name] = process(["git", "commit", "-qm", "change"], host.env, host.repo)
+            changes[name] = _change(host, host.repo)
+
+        def pause(round_trip_ms: int) -> None:
+            link.round_trip_s = round_trip_ms / 1e3
+            changes["far"]()
+            time.sleep(IDLE_S)
+
+        pauses = {f"{ms} ms": partial(pause, ms) for ms in (0, 30, 150)}
+        taken = medians(dict.fromkeys(pauses, commits["far"]), IDLE_COMMITS, pauses)
+        found = []
+        for ms in (30, 150):
+            title = f"a commit at {ms} ms; baseline: at 0 ms, plus one round trip"
+            found.append(Row(title, taken[f"{ms} ms"] * 1e3, taken["0 ms"] * 1e3 + ms, COMMIT_GOAL))
+        link.silent = True
+        taken = medians(commits, COMMITS, changes)
+        return [
+            *found,
+            Row("a commit offline; baseline: online", taken["far"] * 1e3, taken["near"] * 1e3, OFFLINE_GOAL),
+        ]
 
 
 def _edits(title: str, edits: dict[str, Action]) -> Row:
