@@ -7,10 +7,10 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
-from synapse_git.agents import agent_names
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo.request import Outcome, Request
-from synapse_git.changes.work.handed_work import HandedWork
+from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.isolation.split import moving
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
@@ -39,11 +39,7 @@ def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Re
     history = histories.of(here)
     origin, target = history.checkout(here), history.checkout(there)
     first, second = sorted((origin, target), key=lambda watched: watched.root)
-    sessions = agent_names.sessions(os.environ)
-    if request.actor:
-        handed = HandedWork.seen_by(request.writer, sessions)
-    else:
-        handed = HandedWork.to([request.writer], sessions)
+    handed = Viewpoint(KnownActors(os.environ), request.actor, [request.writer])
     with first.lock, second.lock:
         target.sync(thorough=True)
         origin.sync(thorough=True)

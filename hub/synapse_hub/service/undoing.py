@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import NamedTuple
 
-from synapse_git.agents import later_sessions
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import approved_undos
 from synapse_git.changes.undo import undoing as undo
@@ -17,6 +17,7 @@ from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.undo_key import reasons, redoing, standing_undos
 from synapse_git.changes.undo_key.redo_request import Redone, RedoRequest
 from synapse_git.changes.work.checkout_work import Work
+from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.history.recording.recorder import CauseOf, Change, Recorder
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Store
@@ -110,7 +111,7 @@ class Undoing(NamedTuple):
 
 
 def _check_owner(here: Checkout, actor: str, writer: str) -> None:
-    if actor and not later_sessions.may_act_for(actor, writer, here.outer.root, os.environ):
+    if actor and not Viewpoint(KnownActors(os.environ), actor).may_act_for(writer, here.outer.root):
         raise Rejected("NOT_OWNER", "an agent may undo or redo only its own changes, and those of an earlier session")
 
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import NamedTuple
 
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import FileWork, Origin, Work, by, names_of
+from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
@@ -94,8 +97,13 @@ def patch(store: Store, root: str, writer: str, options: Sequence[str] = patches
 
 @contextmanager
 def opened(store: Store, root: str) -> Iterator[Work | None]:
-    """None if the checkout was never recorded."""
+    """Open the work as the person sees it. None if the checkout was never recorded."""
     known = store.worktree_at(root)
     git_dir = checkout.at(root)
+    if known is None:
+        yield None
+        return
     with closing(GitObjects(checkout.shared(git_dir))) as objects:
-        yield Work(store, known.id, WorkingTree(root, git_dir, objects)) if known else None
+        work = Work(store, known.id, WorkingTree(root, git_dir, objects))
+        work.take_handed(Viewpoint(KnownActors(os.environ)))
+        yield work

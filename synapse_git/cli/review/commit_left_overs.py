@@ -21,6 +21,7 @@ from synapse_git.cli.review.commit_call import CommitCall
 from synapse_git.client.claiming import paths_of
 
 _SHOWN = 10
+_MAX_SESSIONS = 2
 
 
 def adopt_needed(context: Context, work: Work, request: commit_plan.Request) -> None:
@@ -44,6 +45,14 @@ def mention(context: Context, work: Work, pathspecs: Sequence[str], call: Commit
     if earlier:
         with suppress(CheckoutError):  # a commit that was made must not look like a failure
             work_access.refresh(context, work.store, work.tree.root)
+    if len(earlier) > _MAX_SESSIONS:
+        paths = [file.path for file in work.files(pathspecs) if any(map(by(*earlier), file.owners))]
+        if paths:
+            output.message(
+                f"{len(earlier)} ended sessions have left changes in {output.listed(paths)}. They stay uncommitted. "
+                "If the user wants them too, name the files in `git add`, and run `git commit`."
+            )
+        return
     for name in earlier:
         paths = [file.path for file in work.files(pathspecs) if any(map(by(name), file.owners))]
         if paths:

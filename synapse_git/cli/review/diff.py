@@ -81,7 +81,7 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     typed = CommandLine(["diff", *writers], paths, context.directory_option)
     work = work_access.where_lines_are(context, work, writers, typed)
     pathspecs = work_access.pathspecs(context, work, paths)
-    take_handed(context, work, writers or [work_access.acting_agent(context)])
+    take_handed(context, work, writers, pathspecs)
     files = everybodys = work.files(pathspecs)
     if writer:
         files = [file for file in files if any(map(by(writer), file.owners))]

@@ -97,7 +97,7 @@ class Publisher:
         calls = self._approved_calls(agents, change.entry.at)
         if all(is_approved(calls, claim.owner, Degree.KEEP, here.root, change.path) for claim in claims):
             return True
-        if any(self._lines.held_by_starters(agent, here, [here.spell(change.path)]) for agent in agents):
+        if any(self._lines.lent_for_edit(agent, here, [here.spell(change.path)]) for agent in agents):
             return True
         if all(self._lines.giving_way(agent, here, recorder, [change.path]) for agent in agents):
             return True

@@ -9,6 +9,11 @@ _SERVING = frozenset({"serve", "web", "acp", "app-server", "mcp-server", "--acp"
 _USUALLY_HEADLESS = ("-p", "--prompt", "--print", "run")
 
 
+def is_server(pid: int) -> bool:
+    """Does the agent's process serve chats for another program? It may then outlive each of them."""
+    return pid > 0 and not _SERVING.isdisjoint(processes.command_line(pid))
+
+
 def serves_chat(pid: int, dialect: Dialect) -> bool:
     """Does the agent's process show a chat, or run the hooks for one in a terminal or an editor?"""
     if pid and dialect.chat_server and dialect.chat_server in processes.command_line(pid):

@@ -6,6 +6,7 @@ from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import texts
 from synapse_git.changes.work.adoption import Outcome, Request
 from synapse_git.changes.work.checkout_work import by, matches
+from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.history.lines.writers import PERSON, YOU, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.storage import activity
@@ -21,11 +22,11 @@ _ADOPTED = "adopted"
 def adopt(sessions: Sessions, watched: WatchedCheckout, request: Request) -> Outcome:
     """Raises: Rejected, if the actor may take none of the lines; CheckoutError."""
     is_writers, recorder = by(request.writer), watched.recorder
-    handed = sessions.handed(request.writer)
+    handed = Viewpoint(sessions.actors, named=[request.writer])
 
     def chosen(owner: Writer) -> bool:
-        """The person also means what was passed to the writer, as `diff` shows it."""
-        return is_writers(owner) or (not request.actor and is_writers(handed.writer(owner)))
+        """What was passed to the writer is meant too, as `diff` shows it."""
+        return is_writers(owner) or is_writers(handed.writer(owner))
 
     with watched.lock:
         watched.sync(thorough=True)
@@ -57,8 +58,9 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
     """
     if not request.actor:
         return PERSON if request.receiver == YOU else Writer((request.receiver,))
-    if sessions.handed(request.actor).successor(owner) not in ("", request.actor, top(request.actor)):
-        return None
+    successor = sessions.handed(request.actor).successor(owner)
+    if successor not in ("", request.actor, top(request.actor)):
+        owner = Writer((successor,))
     if owner.how == "git" or not owner.agents:
         return None
     if owner.is_doubtful:  # only the person can tell that it is not theirs

@@ -1,0 +1,129 @@
+"""All actors of this machine: which of them has a name or a key, whether it has ended, and who waits for it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from enum import Enum, auto
+from functools import cached_property
+
+from synapse_git.agents import agent_names, running_calls
+from synapse_git.agents.actor import OVER, Actor
+from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.base import hub_process
+from synapse_git.base.bounded import trim
+from synapse_git.base.versioned_files import Format, NewerFormat
+
+_CHOSEN_FORMAT = Format(version=1, max_bytes=4 << 20)
+_MAX_CHOSEN = 1000
+
+
+class ActorState(Enum):
+    """Whether anybody acts under a name."""
+
+    OPEN = auto()
+    # The last session under this chosen name has ended. Its script may go on, or start another.
+    AWAY = auto()
+    ENDED = auto()
+
+
+class KnownActors:
+    """Answers by name, where a subagent counts as its session. ``env`` leads to the hub's state directory.
+
+    The hub passes its ``records``, which it keeps up to date. Others get the stored ones, read once at the first
+    question. That may raise `HubUnreachable`, for a newer format.
+    """
+
+    def __init__(self, env: Mapping[str, str], records: Mapping[str, Actor] | None = None) -> None:
+        self._env = env
+        self._hubs_records = records
+
+    def get(self, name: str) -> Actor | None:
+        """Find the session with this name, or that of this subagent."""
+        return self._records.get(name.partition(SUBAGENT)[0])
+
+    def key_of(self, name: str) -> str:
+        """Return `Actor.key`. A subagent, and an agent without a session, is known by its name."""
+        actor = self._records.get(name)
+        return actor.key if actor else name
+
+    def name_of(self, key: str) -> str:
+        """Find the name of the agent with hooks that has this key; '' if it is unknown or forgotten."""
+        for actor in list(self._records.values()):
+            if actor.id and actor.key == key:
+                return actor.name
+        is_subagent = SUBAGENT in key and self.get(key) is not None
+        return key if is_subagent or key in self._chosen else ""
+
+    def state(self, name: str) -> ActorState:
+        """Tell whether an agent has ended. A chosen name is open until a hook reports its end."""
+        if not agent_names.is_session(name):
+            is_open = self._chosen.get(name.partition(SUBAGENT)[0], True)
+            return ActorState.OPEN if is_open else ActorState.AWAY
+        actor = self.get(name)
+        if actor is None:
+            return ActorState.ENDED
+        # A stored record may be outdated, since no hub may be running.
+        is_over = actor.is_over() if self._hubs_records is None else actor.pid == OVER
+        return ActorState.ENDED if is_over else ActorState.OPEN
+
+    def not_ended(self, names: Iterable[str]) -> list[str]:
+        """Select the names under which somebody may still act."""
+        return [name for name in names if self.state(name) is not ActorState.ENDED]
+
+    def ended_before(self, name: str, at: float) -> bool:
+        """Is it a session whose end was on record at that Unix time? A chosen name never ends for good."""
+        if not agent_names.is_session(name):
+            return False
+        actor = self.get(name)
+        return actor is None or (actor.pid == OVER and actor.written <= at)
+
+    def has_preceded(self, name: str, later: Actor) -> bool:
+        """Had the session ``name`` ended when ``later`` first began? A resume does not begin it anew."""
+        earlier = self.get(name)
+        ran_beside = earlier is not None and later.key in earlier.beside
+        return self.ended_before(name, later.began) and not ran_beside
+
+    def is_awaited(self, actor: Actor) -> bool:
+        """Is the foreground call that has started it still open?"""
+        calls = running_calls.of(self._env, actor.starter) if actor.starter else ()
+        return any(call.id == actor.starter_call and not call.background for call in calls)
+
+    def starters(self, name: str) -> list[str]:
+        """List the agents that wait for this one: its starter, the starter of that one, and so on.
+
+        The last edits of a delegate may be judged after it has ended, so an ended one keeps its starter.
+        """
+        found: list[str] = []
+        while (actor := self.get(name)) and actor.starter and actor.starter not in found:
+            if actor.pid != OVER and not self.is_awaited(actor):
+                break
+            name = actor.starter
+            found.append(name)
+        return found
+
+    def note_chosen(self, name: str, *, is_open: bool) -> None:
+        """Store that a session under a chosen name has begun or ended. Only the hub calls this, under its lock."""
+        if self._chosen.get(name) != is_open:
+            self._chosen[name] = is_open
+            trim(self._chosen, _MAX_CHOSEN)
+            with suppress(OSError, NewerFormat):
+                _CHOSEN_FORMAT.write(self._chosen_file, {"is_open": self._chosen})
+
+    @cached_property
+    def _records(self) -> Mapping[str, Actor]:
+        if self._hubs_records is not None:
+            return self._hubs_records
+        return {actor.name: actor for actor in agent_names.sessions(self._env)}
+
+    @cached_property
+    def _chosen(self) -> dict[str, bool]:
+        """Without the file every chosen name counts as open, which protects its lines."""
+        stored = None
+        with suppress(NewerFormat):
+            stored = _CHOSEN_FORMAT.read(self._chosen_file).get("is_open")
+        return stored if isinstance(stored, dict) else {}
+
+    @property
+    def _chosen_file(self) -> str:
+        return f"{hub_process.state_dir(self._env)}/chosen-names.json"
