@@ -5,12 +5,13 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
-from synapse_git.base import processes
+from synapse_git.base import hub_process, processes
 
 OVER = -1
 """In the place of a process: the session has ended."""
@@ -79,7 +80,7 @@ class Actor(NamedTuple):
     def is_over(self) -> bool:
         """Check whether it has ended, even if no hub has noticed. Without a known process it ends after a day."""
         if self.pid:
-            return self.pid == OVER or not processes.is_running(self.pid, self.start)
+            return self.pid == OVER or not (processes.is_running(self.pid, self.start) or _is_in_sandbox())
         return self.written < time.time() - _DAY_S
 
     def may_use(self, owner: str, process: str) -> bool:
@@ -108,3 +109,9 @@ class Actor(NamedTuple):
     @property
     def _home(self) -> str:
         return self.places[0] if self.places else ""
+
+
+def _is_in_sandbox() -> bool:
+    """A sandbox may hide all other processes. There, only the hub's record says that a session has ended."""
+    state = hub_process.state_dir(os.environ)
+    return os.path.isdir(state) and not os.access(state, os.W_OK)

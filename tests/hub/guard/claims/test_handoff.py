@@ -158,7 +158,7 @@ def test_an_agent_that_stood_by_is_told_how_to_commit_a_crashed_holders_files(bo
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_after_the_recipients_crash_the_person_is_asked_about_the_givers_lines(box, agents, claude):
+def test_after_the_recipients_crash_its_name_commits_the_whole_task(box, agents, claude):
     giver, taker = agents
     giver.write("src/a.py", "def gross(x):\n    return x\n")
     giver.run(f"synapse-git claim src -t basket && synapse-git handoff {taker.name}")
@@ -167,8 +167,7 @@ def test_after_the_recipients_crash_the_person_is_asked_about_the_givers_lines(b
     taker.exit()
     heir = claude("heir")
     heir.run("synapse-git release basket --force --reason ended && synapse-git claim src -t basket")
-    refusal = heir.run(f"synapse-git commit -m rest --of {taker.name}", check=False).text
-    assert giver.name in heir.run(advice(refusal, f"commit --of {giver.name}"), yes=True).question
+    heir.run(f"synapse-git commit -m rest --of {taker.name}")
     assert box.done("git", "status", "--porcelain") == ""
 
 
