@@ -64,6 +64,19 @@ def test_what_one_call_writes_and_stashes_is_the_agents_when_you_pop_it(box, rep
     assert (clone.shown(clone.agent.name), clone.shown("you")) == (["+AGENT", "+AGENT2"], ["+MINE", "+NOTES"])
 
 
+@pytest.mark.parametrize("path", ["long", "notes"])
+def test_a_call_that_replaces_one_of_your_lines_and_stashes_has_not_removed_the_others(box, repo, path):
+    clone = Clone(box)
+    clone.sh(f"printf 'KEPT_ONE\\nREPLACED\\nKEPT_TWO\\n' >>{path}; git add {path}")
+    clone.turn(f"perl -pi -e 's/REPLACED/AGENT/' {path} && git stash -q")
+    assert clone.in_turn() == ["+AGENT"]
+    clone.sh("git stash pop -q")
+    assert clone.shown("you") == ["+MINE", "+NOTES"]
+    assert clone.shown(clone.agent.name) == ["+AGENT"]
+    box.done("synapse-git", "undo", "--last")
+    assert (repo / path).read_text().endswith("KEPT_ONE\nREPLACED\nKEPT_TWO\n")
+
+
 def test_a_discard_and_its_recovery_cancel_out_around_an_edit(box, repo):
     clone = Clone(box)
     clone.turn("git checkout -q long", put(60, "AGENT"), "synapse-git recover long")

@@ -62,7 +62,7 @@ class GitMoves:
             return "pop"
         if draft.cause.restores:
             return ""
-        if entry.stashed and not draft.cause.exact and self._is_new_stash(entry):
+        if entry.stashed and not draft.cause.exact and self._is_new_stash(entry, draft.cause.began):
             return "stash"
         if not entry.writer.agents or draft.cause.exact:
             return ""
@@ -85,11 +85,14 @@ class GitMoves:
                 return True
         return False
 
-    def _is_new_stash(self, entry: Entry) -> bool:
+    def _is_new_stash(self, entry: Entry, call_began: float) -> bool:
         """Lines that are discarded after ``git stash apply`` also survive in the stash, but in an older entry."""
         known = (stash for stash in self._stashes.recent() if stash.commit.id == entry.stash)
         stash = next(known, None)
-        return stash is None or entry.before is None or stash.seen >= entry.before.at
+        if stash is None or entry.before is None:
+            return True
+        # A version that the call wrote and stashed at once is recorded only after the stash.
+        return stash.seen >= entry.before.at or 0 < call_began <= stash.seen
 
     def _first_committed(self, draft: Draft, entry: Entry) -> Entry | None:
         """The entry for what the call wrote and committed before HEAD moved on, as when it resolved a conflict."""

@@ -90,7 +90,28 @@ class MixedCalls:
             return None
         return self._version(reading, result, by_git)
 
-    def _version(self, reading: Reading, result: TreeEntry | None, by_git: Cause) -> tuple[Reading, Cause] | None:
+    def version_before_stash(self, reading: Reading, cause: Cause) -> tuple[Reading, Cause] | None:
+        """The file as the call stashed it, if the call had first replaced some of its uncommitted lines.
+
+        Recorded as one change, the removal of all other uncommitted lines would be the call's too.
+        """
+        old, objects = reading.old, self._tree.objects
+        if not (reading.clean and _may_stash_and_write(cause)) or old is None or old.base != reading.base_key:
+            return None
+        is_plain = _is_plain(reading) if reading.mode else not old.stored
+        dropped = self._stashes.dropped_since(cause.began)
+        for entry, seen in self._stashes.recent():
+            if not is_plain or seen < cause.began or entry.id in dropped or entry.parent != self._head:
+                continue
+            version = entry.entry(objects, reading.path)
+            in_head = _parts(self._content(reading.base))
+            recorded = _parts(recorded_content(old, self._store.blobs)) - in_head
+            stashed = _parts(self._content(version)) - in_head
+            if recorded & stashed:
+                return self._version(reading, version, cause) if recorded - stashed else None
+        return None
+
+    def _version(self, reading: Reading, result: TreeEntry | None, cause: Cause) -> tuple[Reading, Cause] | None:
         if result is None or not stat.S_ISREG(result.mode):
             return None
         content = self._tree.objects.read(result.id, HISTORY_MAX_FILE_BYTES)
@@ -98,13 +119,12 @@ class MixedCalls:
             return None
         if reading.old and not reading.mode:
             reading = dataclasses.replace(reading, mode=reading.old.copy.mode)
-        return shares.with_content(reading, content), by_git
+        return shares.with_content(reading, content), cause
 
     def _was_stashed(self, reading: Reading, cause: Cause) -> bool:
         """Has the call left the recorded version in the stash? Then the file was as HEAD has it in between."""
         old, objects = reading.old, self._tree.objects
-        may_stash_and_write = cause.began and not cause.exact and cause.kind in (CallKind.TYPES, CallKind.UNKNOWN)
-        if not may_stash_and_write or old is None or old.base != reading.base_key:
+        if not _may_stash_and_write(cause) or old is None or old.base != reading.base_key:
             return False
         is_plain_deletion = not (reading.mode or reading.clean) and stat.S_ISREG(old.copy.mode) and not old.stored
         dropped = self._stashes.dropped_since(cause.began)
@@ -213,6 +233,10 @@ class MixedCalls:
         if entry is None or entry.mode == GITLINK:
             return Content()
         return content_of(self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES), entry.mode)
+
+
+def _may_stash_and_write(cause: Cause) -> bool:
+    return bool(cause.began) and not cause.exact and cause.kind in (CallKind.TYPES, CallKind.UNKNOWN)
 
 
 def _may_be_mixed(reading: Reading, cause: Cause) -> bool:
