@@ -76,7 +76,7 @@ def patch(
 
 def counts(work: Work, files: Iterable[FileWork], chosen: Chosen, *, after: Sequence[str] = ()) -> Counts:
     """The files and lines in `patch`. Raises: CheckoutError."""
-    own = [file for file in files if any(map(chosen, file.owners))]
+    own = [file for file in files if any(map(chosen, file.owners)) and not file.has_only_retractions(chosen)]
     earlier = _by_any(after)
     counted: list[tuple[int, int]] = []
     created = []

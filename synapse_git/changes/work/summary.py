@@ -58,6 +58,8 @@ def by_writer(store: Store, root: str) -> dict[str, Summary]:
         old_names = {*renamed.values(), *(origin.file.path for origin in edited.values())}
         for file in (file for file in files if file.path not in old_names):
             for name in names_of(file.owners):
+                if file.has_only_retractions(by(name)):
+                    continue
                 if origin := edited.get(file.path):
                     added, removed = _count(file.against(origin).lines or (), by(name))
                 else:

@@ -67,9 +67,13 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     held = _held(conflicts, change)
     others = [path for path in change.others if path not in held]
     refused = f"{change.operation.name} refused: "
-    lines = texts.refusal(_for_reader(problem, change, refused)) if problem else []
-    if others:
-        lines.append(change.objection)
+    objection, asks = holders.without_asks(change.objection)
+    if _rules_say_it_all(problem, held, change):
+        lines = [holders.with_code(refused + objection.replace(f"git {change.operation.name}", "it", 1))]
+    else:
+        lines = texts.refusal(_for_reader(problem, change, refused)) if problem else []
+        if others:
+            lines.append(objection)
     swept = [path for path in change.mixed if path not in change.unstaged]
     if swept and not change.operation.way_out:
         unstage = f"{_git(change, swept)} reset --quiet -- {typed(swept, _MOST_FOR_AGENTS)}"
@@ -84,11 +88,11 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
         lines.append(f"Abort the {change.operation.name}:  {change.operation.way_out}")
     elif others and not change.operation.way_out:
         lines += _only_own([*held, *others], retry)
-    elif conflicts and change.index_file:
+    elif conflicts and change.index_file and not (change.own_lines and change.own_lines in lines[0]):
         lines.append(_without_them(held, problem, retry))
     if others:
-        lines += _way_on(others, held, change)
-    lines += _about_holders(problem, change.objection if others else "", for_agent=change.by_agent)
+        lines += [*_way_on(others, held, change), *asks]
+    lines += _about_holders(problem, "\n".join(lines), for_agent=change.by_agent)
     if not change.by_agent:
         lines += [texts.takeover(item) for item in conflicts if item.get("quiet_s")]
     if problem and change.by_agent:
@@ -96,6 +100,13 @@ def text(problem: Mapping[str, Any], change: Refused) -> str:
     elif problem:
         lines.append(f'To override (this is logged):  {OVERRIDE}="why" {change.operation.again}')
     return "\n".join(lines)
+
+
+def _rules_say_it_all(problem: Mapping[str, Any], held: Collection[str], change: Refused) -> bool:
+    """Do the claims in the way only repeat that other agents have lines in these files?"""
+    if not held or holders.deliberate(problem) or not set(held).issubset(change.others):
+        return False
+    return all(texts.said(conflict["owner"]) in change.objection for conflict in problem["conflicts"])
 
 
 def _retry_without(left_out: Collection[str], change: Refused) -> Refused:
@@ -109,8 +120,11 @@ def _about_holders(problem: Mapping[str, Any], said: str, *, for_agent: bool) ->
     """How to reach the holder, unless ``said`` has that already, or how to release the claim of an ended one."""
     if ended := ended_holders.advice(os.environ, problem, for_agent=for_agent):
         return ended
-    asks = [message(str(conflict["owner"])) for conflict in (problem.get("conflicts") or [])[:1]]
-    return [ask for ask in asks if ask not in said]
+    if not problem.get("conflicts"):
+        return []
+    first = problem["conflicts"][0]
+    way = holders.about_command(first) if texts.ends_with_command(first) else message(str(first["owner"]))
+    return [] if way in said else [way]
 
 
 def _for_reader(problem: Mapping[str, Any], change: Refused, prefix: str) -> dict[str, Any]:

@@ -189,10 +189,12 @@ def _touched_up(guard: Guard, here: Checkout, notice: kinds.TouchedUp) -> str:
 
 
 def _rewritten(guard: Guard, here: Checkout, notice: kinds.Rewritten) -> str:
-    if not _with_lines_of(guard, here, notice.owner, [notice.path]):
+    if not notice.is_agreed and not _with_lines_of(guard, here, notice.owner, [notice.path]):
         return ""
     file = repo_paths.show(notice.path)
     text = f"synapse-git: {notice.actor} has rewritten uncommitted lines of yours in {file}. Read it again."
+    if notice.is_agreed:
+        text = f"synapse-git: With the user's yes, {notice.actor} has changed your lines in {file}. Keep it that way."
     return f"{text} {line_notices.ONLY_TOGETHER}" if notice.is_joined else text
 
 

@@ -1,0 +1,123 @@
+"""The prompt ``allow`` is a yes to what the turn's end has shown, and to nothing else."""
+
+import json
+import os
+import pty
+import time
+from functools import partial
+
+import pytest
+
+from synapse_git.agents import pending_calls
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+
+RESET = "git reset -q --hard"
+READING_S = 3.1
+
+
+class Chat:
+    """Codex in a terminal. Its hooks do not tell that a command has failed."""
+
+    def __init__(self, box, terminal):
+        self.agent = SimulatedAgent(box, program="codex", route=partial(OwnProcess, terminal=terminal))
+        self._transcript = box.home / "rollout-chat.jsonl"
+        self.agent.start_session()
+
+    def prompt(self, text, trigger="user"):
+        turn = {"turn_id": str(time.time_ns()), "turn_trigger": trigger}
+        with self._transcript.open("a") as file:
+            print(json.dumps({"payload": {"type": "task_started", "turn_attribution": turn}}), file=file)
+        self.agent.in_every_payload = {"turn_id": turn["turn_id"], "transcript_path": str(self._transcript)}
+        return self.agent.event("UserPromptSubmit", prompt=text)
+
+    def run(self, command):
+        """All that the agent reads of a refusal or a failure; '' if the command succeeds."""
+        call = self.agent.begin("Bash", {"command": command})
+        if call.refusal:
+            return call.refusal
+        result = self.agent.route.run(["bash", "-c", command], {"CODEX_THREAD_ID": self.agent.session})
+        self.agent.end(call)
+        return result.text if result.code else ""
+
+    def stop(self, answer="Please type `allow`."):
+        return self.agent.event("Stop", last_assistant_message=answer).shown
+
+    def read_and_answer(self, text="allow", **options):
+        shown = self.stop()
+        time.sleep(READING_S)
+        self.prompt(text, **options)
+        return shown
+
+
+@pytest.fixture
+def chat(box, repo):
+    box.done("synapse-git", "agents", "install", "codex")
+    box.write("src/a.py", "by hand\n")
+    ours, theirs = pty.openpty()
+    chat = Chat(box, os.ttyname(theirs))
+    chat.prompt("throw it all away")
+    yield chat
+    chat.agent.route.close()
+    os.close(ours)
+    os.close(theirs)
+
+
+def test_the_word_covers_what_was_shown_and_one_retry(box, repo, chat):
+    assert "type just `allow`" in chat.run(RESET)
+    shown = chat.read_and_answer("Yes, allow")
+    assert f"$ {RESET}" in shown and "your uncommitted edits in src/a.py" in shown
+    assert chat.run("git checkout -- .")
+    lock = box.write(".git/index.lock", "")
+    assert "index.lock" in chat.run(RESET)
+    lock.unlink()
+    assert chat.run(RESET) == ""
+    box.write("src/a.py", "by hand\n")
+    assert "type just `allow`" in chat.run(RESET)
+    assert box.done("synapse-git", "turns", "--all").count("allow") == 0
+
+
+@pytest.mark.real_deadlines
+def test_a_word_that_was_typed_ahead_allows_nothing_and_says_so(chat):
+    chat.run(RESET)
+    chat.stop()
+    assert "Nothing was allowed" in chat.prompt("allow").shown
+    assert chat.run(RESET)
+
+
+@pytest.mark.parametrize(("text", "trigger"), [("yes", "user"), ("allow", "queue")])
+def test_only_the_next_prompt_answers_and_only_with_a_persons_word(chat, text, trigger):
+    chat.run(RESET)
+    chat.read_and_answer(text, trigger=trigger)
+    assert RESET not in chat.stop()
+    chat.prompt("allow")
+    assert chat.run(RESET)
+
+
+@pytest.mark.parametrize("path", ["src/a.py", "src/b.py"])
+def test_a_yes_does_not_cover_what_the_person_saves_after_the_question(box, chat, path):
+    chat.run(RESET)
+    chat.read_and_answer()
+    box.write(path, "saved later\n")
+    assert path in chat.run(RESET)
+
+
+def test_the_word_answers_gits_hook_also_after_a_woken_turn(box, chat):
+    command = f"sh {box.write('commit.sh', 'git commit -qam all', cwd=box.home)}"
+    assert "type just `allow`" in chat.run(command)
+    chat.stop()
+    chat.prompt("", trigger="queue")
+    assert "src/a.py" in chat.read_and_answer()
+    assert chat.run(command) == ""
+
+
+def test_the_first_refusal_holds_the_question_until_the_agent_asks_for_the_word(box, repo, claude, chat):
+    claude("writer").play_turn("take notes", ["echo notes >scratch.txt"])
+    assert "type just `allow`" in chat.run("rm scratch.txt")
+    assert "scratch.txt" not in chat.stop("The parser does not allow empty names now.")
+    assert not pending_calls.waiting(box.env)
+
+    chat.prompt("delete its scratch file")
+    assert chat.run("rm scratch.txt")
+    assert "claude-1 is idle" in chat.read_and_answer()
+    assert chat.run("rm scratch.txt") == ""
