@@ -29,7 +29,7 @@ def test_a_yes_covers_the_named_files_and_nothing_of_the_persons(box, tied):
     one, two, joint = tied
     asked = two.run(joint, check=False)
     assert asked.decision is Decision.ASK
-    assert f"{one.name}, which is idle, in src/a.py." in asked.reason
+    assert f"{one.name} is idle. This would commit its uncommitted work in src/a.py." in asked.reason
     sweep = box.write("sweep.sh", "git commit -qam sweep", cwd=box.home)
 
     assert two.run(f"{joint} && sh {sweep}", yes=True, check=False).status == 1
