@@ -61,11 +61,6 @@ class Writer(Struct, frozen=True, kw_only=True):
         return not self.state and not self.work.files
 
     @property
-    def titles(self) -> list[str]:
-        """The titles of its named tasks, if they are known."""
-        return []
-
-    @property
     def claimed(self) -> str:
         """Its claims in a few words, if they are known. Nothing else tells the task of an agent without hooks."""
         return ""

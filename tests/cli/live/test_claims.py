@@ -1,4 +1,4 @@
-"""The keys of the live view that hand over and release an agent's claims."""
+"""The live view shows claims, and has keys that hand them over and release them."""
 
 import json
 
@@ -44,3 +44,9 @@ def test_releasing_an_agents_claims_takes_a_reason_and_tells_it(box, repo):
         type_until("it is stuck\n", "quit")
         until(lambda: not owners(box))
     assert "it is stuck" in box.done("synapse-git", "inbox", "--agent", "ana")
+
+
+def test_a_claim_with_a_note_shows_its_paths_at_110_columns(box, repo):
+    box.done("synapse-git", "claim", "src/a.py", "docs", "-t", "login", "--note", "a rework", "--agent", "ana")
+    with live_view(box, COLUMNS="110", LINES="24") as type_until:
+        assert "docs, src/a.py" in type_until("", "login, until")

@@ -20,7 +20,7 @@ def test_what_needs_the_person_comes_first_and_unseen_turns_are_reviewed_until_t
     with live_view(box, LINES="30") as type_until:
         frame = type_until("", "+in new.py").rpartition("\x1b[H")[2]
         assert frame.index("I wrote new.py") < frame.index("WORKTREE")
-        assert "New, 1 unseen turn" in frame and "old.py" not in frame
+        assert "New, 1 unseen turn" in frame and "old.py" not in frame.split("Changes by")[1]
         type_until("", "Turn 2")  # the list of turns loads apart from the diff
         type_until("u", "Undo turn 2?")
         type_until("\n", "Nothing was changed")

@@ -171,8 +171,12 @@ class Places:
             files=len(paths),
             everything=any(not claim.paths for claim in claims),
             paths=[show(path) for path in islice(dict.fromkeys([*edited, *paths]), SHOWN_PATHS)],
-            tasks=[Task(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim)) for claim in claims],
+            tasks=[self._task(claim) for claim in claims],
         )
+
+    def _task(self, claim: Claim) -> Task:
+        paths = [show(path) for path in islice(claim.paths, SHOWN_PATHS)]
+        return Task(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
 
     def _title(self, claim: Claim) -> str:
         """``login (review), until 14:30:00``."""

@@ -72,5 +72,6 @@ def _restored(place: Place, spelling: Spelling) -> Place:
     agents = []
     for agent in place.agents:
         waits = [replace(wait, paths=spelling.all(wait.paths)) for wait in agent.waits]
-        agents.append(replace(agent, paths=spelling.all(agent.paths), waits=waits))
+        tasks = [replace(task, paths=spelling.all(task.paths)) for task in agent.tasks]
+        agents.append(replace(agent, paths=spelling.all(agent.paths), waits=waits, tasks=tasks))
     return replace(place, agents=agents)

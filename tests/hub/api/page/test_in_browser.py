@@ -215,3 +215,15 @@ def test_seen_a_read_only_link_and_a_hub_that_has_gone(box, agent, chromium):
         page.wait_for("For a new one, type: synapse-git web")
         page.press("u")
         assert on_disk(box) == start and "v10 = 1" in page.text()
+
+
+def test_six_claims_show_their_paths_without_scrolling(box, agent, chromium):
+    for number in range(5):
+        box.done("synapse-git", "claim", f"docs/{number}.md", "-t", f"page{number}", agent=f"writer{number}")
+    with chromium.opened(link(box)) as page:
+        page.resize(1280, 800)
+        page.wait_for("docs/4.md")
+        *named, automatic = page.texts("#held .path")
+        assert sorted(named) == [f"docs/{number}.md" for number in range(5)]
+        assert ODD_NAME in automatic
+        assert page.run("held.scrollHeight <= held.clientHeight && held.getBoundingClientRect().bottom < innerHeight")

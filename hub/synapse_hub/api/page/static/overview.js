@@ -1,5 +1,6 @@
 // All but the review: the title, what needs the person, who works where, and what happened.
 
+import { drawClaims } from "./claims.js";
 import { fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
 import { typedIn } from "./link.js";
@@ -47,6 +48,7 @@ export function drawOverview(view) {
 	document.title = `${view.needs_you.length ? `(${view.needs_you.length}) ` : ""}${title} · synapse-git`;
 	const problems = new Set(view.worktrees.map((place) => place.problem).filter(Boolean));
 	fill(find("problems"), [...problems].map((text) => [text, text]), (text) => make("p", {}, text));
+	drawClaims(view);
 	drawNeeds(view, names);
 	drawPlaces(view, names);
 	find("quiet").hidden = !typedIn || !view.worktrees.length || ownPlaces(view).length > 0;

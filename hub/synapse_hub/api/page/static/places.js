@@ -28,7 +28,7 @@ function drawAgent(agent) {
 	const files = agent.everything ? make("span", { class: "at" }, "everything")
 		: work.files ? file(work.first[0].path, work.files) : agent.files ? file(agent.paths[0], agent.files) : null;
 	const more = [
-		...agent.tasks.flatMap((task) => [task.title, task.note]).map((text) => text && make("span", {}, text)),
+		...agent.tasks.map((task) => task.note && make("span", {}, task.note)),
 		agent.wanted.length && make("b", {}, `${few(agent.wanted)} ${agent.wanted.length === 1 ? "is" : "are"} waiting`),
 		...agent.waits.map((one) => make("b", {}, `waiting for ${one.for}: ${few(one.paths) || "everything"}`)),
 		agent.messages && make("span", {}, `${count(agent.messages, "message")} unread`),

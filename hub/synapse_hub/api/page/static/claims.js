@@ -1,0 +1,41 @@
+// Who holds which paths.
+
+import { fill, find, make } from "./dom.js";
+import { hue } from "./hues.js";
+import { keyOf, ownPlaces } from "./selection.js";
+
+const MAX_PATHS = 3;
+
+function pathsOf(claim, most) {
+	const shown = claim.paths.slice(0, most);
+	const more = claim.files - shown.length;
+	if (more > 0) return `${shown.join(", ")} and ${more} more`;
+	return shown.join(", ") || "everything";
+}
+
+function drawClaim(claim) {
+	const about = [claim.title, claim.where].filter(Boolean).join(" · ");
+	return make("li", hue(claim.holder),
+		make("span", { class: "who", title: claim.holder }, claim.holder),
+		make("div", {},
+			make("span", { class: "path", title: pathsOf(claim, Infinity) }, pathsOf(claim, MAX_PATHS)),
+			make("span", { class: "none" }, about)));
+}
+
+/** Named tasks come first, and within each kind those of the repository in which `web` was typed. */
+export function drawClaims(view) {
+	const named = [], others = [];
+	for (const place of new Set([...ownPlaces(view), ...view.worktrees])) {
+		const where = view.worktrees.length > 1 ? place.name : "";
+		for (const agent of place.agents) {
+			for (const task of agent.tasks) {
+				const rows = task.title ? named : others;
+				rows.push([`${keyOf(place)} ${task.task}`, { ...task, holder: agent.name, where }]);
+			}
+		}
+	}
+	const rows = [...named, ...others];
+	find("claims").hidden = !rows.length;
+	find("claim-count").textContent = rows.length;
+	fill(find("held"), rows, drawClaim);
+}
