@@ -9,7 +9,8 @@ from contextlib import suppress
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.constants import LANDING, NAMES_TREE
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
@@ -73,7 +74,9 @@ def _holders_in_other_worktrees(context: Context, granted: Claim) -> list[str]:
 
 
 def _is_rival(other: Claim, granted: Claim) -> bool:
-    if other["worktree"] in ("", NAMES_TREE, granted["worktree"]) or other["task_id"].startswith(LANDING):
+    if other["worktree"] in ("", NAMES_TREE, granted["worktree"]):
+        return False
+    if ClaimKind.of(other["task_id"]) is ClaimKind.LANDING:
         return False
     return "process" in other or not agent_names.related(other["owner"], granted["owner"])
 
