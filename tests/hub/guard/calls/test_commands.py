@@ -51,7 +51,7 @@ def test_unfinished_work_of_others_is_not_taken_away(box: Box, repo: Path, comma
         box.write(path, cwd=repo)
     os.utime(repo / ".env", (1, 1))  # newer ignored files may be of the agent's own commands
     found = agent.dry_run(command).reason
-    assert "ana is working on" in found or "the user's " in found or "a commit of" in found
+    assert "ana has claimed" in found or "the user's " in found or "a commit of" in found
 
 
 @pytest.mark.parametrize(
@@ -503,7 +503,7 @@ def test_all_that_stands_against_a_command_is_said_at_once(box: Box, repo: Path)
         box.write(path, cwd=repo)
     assert agent.write("src/b.py").ok
     for found in (agent.dry_run("git add -A && git commit -qm all").reason, agent.dry_run("git reset --hard").reason):
-        assert "ana is working on" in found and "docs/guide.md" in found and "-- src/b.py" in found
+        assert "ana has claimed" in found and "docs/guide.md" in found and "-- src/b.py" in found
     assert agent.run("git commit -qm own -- src/b.py").ok
 
 
