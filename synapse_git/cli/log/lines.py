@@ -153,7 +153,8 @@ def _foreign_edit(event: Event) -> str:
     if holders and all(ClaimKind.of(holder["task_id"]) is ClaimKind.AUTOMATIC for holder in holders):
         writers = ", ".join(dict.fromkeys(holder["owner"] for holder in holders))
         return f"{_changed(event)} changed after an edit by {writers}; the writer is unknown"
-    return f"{_changed(event)} changed{_owners(event)}; the writer is unknown"
+    # Scripts that follow the tutorial search for "changed PATH".
+    return f"somebody changed {_changed(event)}{_owners(event)}; the writer is unknown"
 
 
 def _lost(event: Event) -> str:

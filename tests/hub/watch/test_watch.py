@@ -33,7 +33,7 @@ def test_a_change_in_anothers_scope_is_told_and_put_on_record(box, held):
     assert until(lambda: foreign_edits(box)) == {"src/a.py": ""}
     (edit,) = worktree(box)["foreign_edits"]
     assert edit["paths"] == ["src/a.py"] and edit["holders"][0]["owner"] == "ana" and edit["agent"] == ""
-    assert "src/a.py changed, held by ana (task t1); the writer is unknown" in box.synapse("log").out
+    assert "somebody changed src/a.py, held by ana (task t1); the writer is unknown" in box.synapse("log").out
 
 
 def test_the_agent_whose_call_wrote_it_is_named(box, held):
