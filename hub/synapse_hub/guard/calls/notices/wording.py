@@ -199,10 +199,11 @@ def _rewritten(guard: Guard, here: Checkout, notice: kinds.Rewritten) -> str:
 
 
 def _with_lines_of(guard: Guard, here: Checkout, agent: str, paths: Sequence[str]) -> list[str]:
-    """Those of ``paths`` in which ``agent`` has uncommitted changes now."""
-    found = []
+    """Those of ``paths`` in which ``agent`` has uncommitted changes now, written by it or passed to it."""
+    found, view = [], guard.sessions.handed(agent)
     for path, state in guard.work.states(here, paths).items():
-        if any(owner.may_be(agent) for owner in state.ownership.owners):
+        owners = state.ownership.owners
+        if any(owner.may_be(agent) for owner in owners | view.writers(owners)):
             found.append(path)
     return found
 
