@@ -39,7 +39,7 @@ def read(env: Mapping[str, str]) -> AgentStates:
     known = {}
     for session in agent_names.sessions(env):
         found = agent_tasks.of(env, session.name)
-        if agent_names.is_over(session):
+        if session.is_over():
             known[session.name] = AgentState(found.shown, "ended", found.task) if found else AgentState(state="ended")
         elif found:
             is_hidden = found.only_talked and not found.working and not found.failed

@@ -1,6 +1,6 @@
 """``python -m tests.support.page_picture``: undo one change in the page, and draw it as ``docs/page.png``.
 
-It needs Chromium. The picture in the repository was drawn with the font Inter installed.
+It needs Chromium.
 """
 
 import tempfile
@@ -14,6 +14,7 @@ PICTURE = recording.PICTURE.with_name("page.png")
 
 
 def work(box, agent):
+    box.done("synapse-git", "claim", "docs", "README.md", "-t", "guide", agent="ana")
     with turn(agent, "Add coffee to the price list"):
         agent.edit("shop/prices.py", "4.5}", '4.5, "coffee": 6.0}')
     with turn(agent, "Cache the prices in a file"):

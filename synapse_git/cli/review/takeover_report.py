@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
@@ -49,14 +50,16 @@ def show(context: Context, name: str, answer: Mapping[str, Any]) -> None:
             f"Its lease had run out on {texts.said(tasks)}. "
             "To get that back, with any checkpoint: synapse-git claim -t TASK PATH…"
         )
-    _show_unfinished(context, answer)
+    _show_unfinished(context, name, answer)
 
 
-def _show_unfinished(context: Context, answer: Mapping[str, Any]) -> None:
+def _show_unfinished(context: Context, name: str, answer: Mapping[str, Any]) -> None:
     """A session may have worked under a run's claim, which has ended with that run and was never the session's own."""
     if answer["tasks"] or answer["freed"]:
         return
     tasks = context.query("/v2/unfinished", namespace=context.checkout.namespace()).document["tasks"]
+    if run_task := agent_names.record_of(name, context.hub).task:
+        tasks = [task for task in tasks if task == run_task]
     if tasks:
         output.result("It may have worked on an unfinished task. To read one, with its checkpoint:")
     for task in tasks[:_MAX_UNFINISHED]:

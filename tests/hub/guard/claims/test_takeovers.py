@@ -205,3 +205,13 @@ def test_a_successor_is_pointed_to_the_task_of_a_failed_run(box, repo, claude):
     first.play_turn("add a login", ["echo half >login.txt", "synapse-git run -t login src -- false"])
     first.exit()
     assert "synapse-git status login" in claude("heir").run(TAKE_OVER).result.out
+
+
+def test_status_hides_a_mere_chat_and_offers_no_takeover_of_finished_work(box, repo, claude):
+    finished, chat = claude("finished"), claude("chat")
+    finished.play_turn("add the plums", ["echo plums >plums.txt", "synapse-git commit -m one"])
+    chat.play_turn("make up a title", [])
+    shown = claude("reader").run("synapse-git status").result.text
+    assert finished.name in shown
+    assert chat.name not in shown
+    assert "--take-over" not in shown
