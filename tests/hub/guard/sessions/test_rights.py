@@ -1,0 +1,112 @@
+"""The table of rights through real hooks: each relation by each verb, also after an end and a restart."""
+
+import pytest
+
+from tests.simulated_agent import routes
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.outcome import Decision
+from tests.support.open_runs import holding
+
+# edit, remove by name, discard wholesale, commit by name, sweep into a commit
+OWN = "yes yes yes yes yes"
+PASSED = "yes yes ask yes yes"
+LEFT_OVER = "yes yes ask yes no"
+PERSONS = "yes ask ask yes ask"
+STARTER = "yes no no no no"
+LIVE = "no no no no no"
+
+FOLDERS = ("mine", "subagent", "giver", "delegate", "earlier", "person", "beside", "chosen", "starter")
+
+
+@pytest.fixture
+def start(box, repo, claude):
+    """Starts a session in its first turn. Each writer has a folder with one tracked file."""
+    for folder in FOLDERS:
+        box.write(f"{folder}/file.txt", "committed\n")
+    box.done("git", "add", "-A")
+    box.done("git", "commit", "-qm", "folders")
+
+    def started(folder, route=routes.OwnProcess, **env):
+        agent = SimulatedAgent.started(box, route=route, batches=False, env=env)
+        agent.event("UserPromptSubmit", prompt="do the next item")
+        write(agent, folder)
+        return agent
+
+    return started
+
+
+def write(agent, folder):
+    agent.edit(f"{folder}/file.txt", "committed\n", f"committed\nby {folder}\n")
+
+
+def answer(outcome):
+    if outcome.decision is Decision.ASK or "synapse-git allow" in outcome.text:
+        return "ask"
+    is_refused_by_git = outcome.result is not None and "empty commit message" not in outcome.text
+    return "no" if outcome.refusal or is_refused_by_git else "yes"
+
+
+def row(agent, folder):
+    """Try each verb without changing anything. Git gives up a commit without a message after the guard's check."""
+    path = f"{folder}/file.txt"
+    agent.event("UserPromptSubmit", prompt="go on")  # a file counts as named until the turn ends
+    sweep = agent.run(f"git commit -m '' -- mine {folder}", check=False)
+    commit = agent.run(f"git commit -m '' -- {path}", check=False)
+    remove = agent.dry_run(f"git restore {path}")
+    discard = agent.dry_run(f"git restore {folder}")
+    edit = agent.begin("Edit", {"file_path": str(agent.cwd / path), "old_string": f"by {folder}\n", "new_string": ""})
+    if not edit.refusal:
+        agent.end(edit, failed=True)
+    return " ".join(map(answer, (edit, remove, discard, commit, sweep)))
+
+
+def check(box, agent, **expected):
+    assert {folder: row(agent, folder) for folder in expected} == expected
+    box.stop_hub()
+    box.done("synapse-git", "hub", "start")
+    assert {folder: row(agent, folder) for folder in expected} == expected, "after a restart"
+
+
+def test_a_session_among_open_and_ended_writers(box, start):
+    start("earlier").exit()
+    me = start("mine")
+    box.write("person/file.txt", "committed\nby person\n")
+    me.in_every_payload = {"agent_id": "helper"}
+    write(me, "subagent")
+    me.event("SubagentStop")
+    me.in_every_payload = {}
+    with me.calling("Bash", command="claude -p help"):
+        start("delegate", me.route.below).exit()
+    beside, chosen, giver = start("beside"), start("chosen", SYNAPSE_AGENT="ana"), start("giver")
+    giver.run(f"synapse-git handoff {me.name}")
+    check(box, me, mine=OWN, subagent=OWN, giver=PASSED, delegate=PASSED, person=PERSONS, beside=LIVE, chosen=LIVE)
+    for agent in (beside, chosen, giver):
+        agent.exit()
+    check(box, me, giver=PASSED, earlier=LEFT_OVER, beside=PERSONS, chosen=PERSONS)
+
+
+def test_a_delegate_and_its_starter(box, start):
+    starter = start("starter")
+    with starter.calling("Bash", command="claude -p help"):
+        me = start("mine", starter.route.below)
+        check(box, me, starter=STARTER)
+    assert row(me, "starter") == LIVE
+    starter.end_session()
+    assert row(me, "starter") == PERSONS
+
+
+def test_the_passes_of_a_loop(box, start):
+    start("earlier", CLAUDE_CODE_SESSION_ATTENDED="0").exit()
+    start("giver").exit()  # the same prompt, but a person has typed it
+    start("beside", CLAUDE_CODE_SESSION_ATTENDED="0")
+    me = start("mine", CLAUDE_CODE_SESSION_ATTENDED="0")
+    check(box, me, earlier=PASSED, giver=LEFT_OVER, beside=LIVE)
+
+
+def test_the_tries_of_a_run(box, start):
+    with holding(box, "-t", "other", "giver") as env:
+        start("giver", **env).exit()
+    with holding(box, "-t", "job", "earlier") as env:
+        start("earlier", **env).exit(suddenly=True)
+    with holding(box, "-t", "job", ".") as env:
+        check(box, start("mine", **env), earlier=OWN, giver=LEFT_OVER)

@@ -1,0 +1,62 @@
+"""A session inside a `run` keeps its name, and uses the run's claim."""
+
+import pytest
+
+from tests.simulated_agent import routes
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.open_runs import holding
+
+
+@pytest.fixture
+def worker(box, repo, claude):
+    def started(env):
+        agent = SimulatedAgent.started(box, route=routes.OwnProcess, batches=False, env=env)
+        agent.event("UserPromptSubmit", prompt="add a basket")
+        agent.write("src/basket.txt")
+        return agent
+
+    return started
+
+
+def uncommitted(box):
+    return box.done("git", "status", "--porcelain", "-uall").split()[1::2]
+
+
+def test_a_worker_uses_the_claim_and_the_script_reaches_its_work_by_the_runs_name(box, worker):
+    box.write("mine.txt")
+    with holding(box, "-t", "job", "src") as env:
+        agent = worker(env)
+        assert "You are claude-1" in agent.introductions[0]
+        assert "release" not in agent.heard()
+        agent.run("synapse-git check src && synapse-git claim --add docs && synapse-git checkpoint --data 4711")
+        assert "4711" in box.done("synapse-git", "checkpoint", "--show", env=env)
+        agent.exit(suddenly=True)
+        box.done("synapse-git", "undo", "run-job", "--last", env=env)
+        assert uncommitted(box) == ["mine.txt"]
+        [turn] = box.done("synapse-git", "turns").splitlines()[1:]
+        assert turn.startswith("claude-1")
+        assert "undone" in turn
+        box.done("synapse-git", "redo")
+        box.done("synapse-git", "commit", "-m", "basket", env=env)
+    assert uncommitted(box) == ["mine.txt"]
+
+
+def test_a_chosen_name_wins_even_if_it_looks_like_a_runs(box, worker):
+    with holding(box, "-t", "job", "--agent", "run-job", "src") as env:
+        assert "You are run-job" in worker(env).introductions[0]
+
+
+def test_a_background_worker_gets_only_the_runs_claim_and_joins_no_turn(box, worker, claude):
+    holder = claude("holder")
+    holder.event("UserPromptSubmit", prompt="start the fleet")
+    holder.run("synapse-git claim docs -t guide")
+    holder.write("docs/guide.txt")
+    with holding(box, "-t", "job", "src", env=holder.shell_env) as env:
+        agent = worker(env)
+        assert agent.write("docs/other.txt", check=False).refusal
+        assert not agent.run("synapse-git release -t guide", check=False).ok
+        agent.exit(suddenly=True)
+    holder.event("Stop")
+    box.done("synapse-git", "undo", holder.name, "--last")
+    assert uncommitted(box) == ["src/basket.txt"]
+    holder.run("git add -A && git commit -qm basket")
