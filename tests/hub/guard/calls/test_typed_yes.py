@@ -121,3 +121,38 @@ def test_the_first_refusal_holds_the_question_until_the_agent_asks_for_the_word(
     assert chat.run("rm scratch.txt")
     assert "claude-1 is idle" in chat.read_and_answer()
     assert chat.run("rm scratch.txt") == ""
+
+
+def test_a_yes_is_for_the_last_patch_and_not_for_an_accident_or_another_patch(claude, chat):
+    def refusal_of(patch):
+        return chat.agent.begin("apply_patch", {"command": f"*** Begin Patch\n{patch}\n*** End Patch\n"}).refusal
+
+    claude("writer").play_turn("debug it", ["echo 'print(probe)' >>src/b.py"])
+    tidying = "*** Update File: src/b.py\n@@\n-print(probe)"
+    assert chat.run(RESET) and refusal_of(tidying)
+    assert RESET not in chat.read_and_answer()
+    assert refusal_of("*** Add File: src/b.py\n+pass")
+    assert not refusal_of(tidying)
+
+
+def test_a_used_yes_does_not_cover_a_new_ignored_file(box, chat):
+    box.write(".git/info/exclude", ".env\n")
+    box.write(".env", "KEY=old\n")
+    chat.run("rm .env")
+    box.done("synapse-git", "allow")
+    assert chat.run("rm .env") == ""
+    box.write(".env", "KEY=new\n")
+    assert "type just `allow`" in chat.run("rm .env")
+
+
+def test_a_yes_does_not_cover_a_later_stash(box, chat):
+    def stash(text):
+        box.write("src/a.py", text)
+        box.done("git", "stash")
+
+    stash("first\n")
+    stash("second\n")
+    chat.run("git stash clear")
+    box.done("synapse-git", "allow")
+    stash("third\n")
+    assert "type just `allow`" in chat.run("git stash clear")

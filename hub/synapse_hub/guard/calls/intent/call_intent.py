@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -96,6 +97,12 @@ def call_id(event: AgentEvent) -> str:
         return event.call
     given = "\0".join([event.tool, event.command, *event.edits]).encode("utf-8", "replace")
     return kind_prefix(event) + hashlib.sha256(given).hexdigest()[:16]
+
+
+def input_digest(event: AgentEvent) -> str:
+    """The same for an exact repeat of the call. A command's other arguments, such as its description, may change."""
+    given = json.dumps(event.command or event.arguments, sort_keys=True)
+    return hashlib.sha256(given.encode()).hexdigest()
 
 
 def kind_prefix(event: AgentEvent) -> str:

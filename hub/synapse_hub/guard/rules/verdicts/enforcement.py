@@ -5,9 +5,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.agents import consent
-from synapse_git.agents.consent import PERSON, Degree, Stake
+from synapse_git.agents.consent import PERSON, Degree, Stake, Topic
 from synapse_hub.guard.objection import Objection
-from synapse_hub.guard.rules.model.facts import Fact, Finding, HeadMove, Loss
+from synapse_hub.guard.rules.model.facts import (
+    DroppedCommits,
+    Fact,
+    Finding,
+    ForcedPermanentBranch,
+    HeadMove,
+    Landing,
+    Loss,
+    PushToMain,
+    Rewind,
+    Stash,
+)
 from synapse_hub.guard.rules.verdicts.decision import Ask, Deny, Verdict, at_stake, decide
 from synapse_hub.guard.sessions.approvals import Approval
 from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
@@ -44,6 +55,10 @@ def _stakes(fact: Fact, question: str) -> list[Stake]:
             return _of_loss(fact, question)
         case HeadMove():
             return [consent.about_work(PERSON, Degree.KEEP, fact.place.root, fact.at_work.edited, question)]
+        case Stash():
+            return [Stake(question, entries=" ".join(fact.entries))]
+        case DroppedCommits() | ForcedPermanentBranch() | Landing() | PushToMain() | Rewind():
+            return [Stake(question, Topic.BRANCH)]
         case _:
             return [Stake(question)]
 

@@ -149,3 +149,21 @@ def test_what_a_programs_yes_discards_is_reported_as_a_loss(box, writer):
     box.write("src/b.py", "by hand\n")
     assert prompted(box, attended="0").run("git restore src/b.py", yes=True).question
     assert "recover" in box.done("synapse-git", "status")
+
+
+def test_one_yes_lets_a_file_be_renamed_and_committed(box, reviewer):
+    assert insist(reviewer, "git mv src/a.py src/cart.py").question
+    assert insist(reviewer, SWEEP, yes=False).ok
+    assert box.done("git", "status", "--porcelain") == ""
+
+
+def test_the_persons_commit_can_be_amended_under_idle_work(box, reviewer):
+    assert "rewrite" in insist(reviewer, "git commit -q --amend -m better").question
+    assert box.done("git", "log", "-1", "--format=%s").strip() == "better"
+
+
+def test_the_holder_can_pop_what_another_has_stashed(repo, writer, reviewer):
+    insist(reviewer, "git stash -qu")
+    reviewer.event("Stop")
+    assert insist(writer, "git stash pop").ok
+    assert DEBUG in (repo / "src/a.py").read_text()
