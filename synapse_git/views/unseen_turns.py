@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cache, cached_property
 from typing import NamedTuple
 
-from synapse_git.agents import agent_names
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import undone
 from synapse_git.changes.work.checkout_work import by
@@ -50,7 +50,7 @@ def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branch
     if not ends:
         return []
     seen = marks.SEEN.read(env)
-    live = agent_names.at_work({end.agent for end in ends if not end.at}, env)
+    live = KnownActors(env).not_ended({end.agent for end in ends if not end.at})
     repository = _Repository(store, common_dir, branches or (lambda: branch_states.read(common_dir)))
     found = []
     for end in ends:
@@ -71,7 +71,7 @@ def close_those_of_removed_worktrees(env: Mapping[str, str], store: Store, commo
     if not removed:
         return
     still_open = {(unseen.turn.agent, unseen.turn.number) for unseen in find(env, store, common_dir)}
-    for agent in agent_names.at_work({end.agent for end in removed if not end.at}, env):
+    for agent in KnownActors(env).not_ended({end.agent for end in removed if not end.at}):
         if running := turns.newest(store, agent):
             still_open.add((agent, running.number))
     turn_ends.delete(store, [end for end in removed if (end.agent, end.number) not in still_open])

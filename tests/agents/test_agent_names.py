@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from synapse_git.agents import agent_names
-from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.agents.actor import OVER, Actor
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import SynapseError
 
 
@@ -61,12 +62,12 @@ def test_a_shell_is_known_by_the_process_that_started_it(env: dict[str, str]) ->
     assert process[0] > 0
     for session in ("a", "b"):
         name = agent_names.name_of("cursor", session, env)
-        agent_names.keep_session(AgentSession(name, session, *process), env)
+        agent_names.keep_session(Actor(name, session, *process), env)
     assert agent_names.session_around(env, os.getpid()) == "cursor-2"
     assert agent_names.who(None, env, pid=os.getpid()) == "cursor-2"
-    agent_names.keep_session(AgentSession("cursor-2", "b", process[0], "another"), env)
+    agent_names.keep_session(Actor("cursor-2", "b", process[0], "another"), env)
     assert agent_names.session_around(env, os.getpid()) == "cursor-1"
-    agent_names.keep_session(AgentSession("cursor-1", "a", OVER), env)
+    agent_names.keep_session(Actor("cursor-1", "a", OVER), env)
     assert agent_names.session_around(env, os.getpid()) == ""
 
 
@@ -77,7 +78,7 @@ def test_an_agent_that_another_one_runs_is_itself(env: dict[str, str]) -> None:
     assert agent_names.who(None, inherited, pid=os.getpid()) == "claude-1"
     for harness, variable in (("codex", "CODEX_SESSION_ID"), ("copilot", "")):
         name = agent_names.name_of(harness, "inner", env)
-        agent_names.keep_session(AgentSession(name, "inner", *process), env)
+        agent_names.keep_session(Actor(name, "inner", *process), env)
         inner = {**inherited, **({variable: "inner"} if variable else {})}
         assert agent_names.who(None, inner, pid=os.getpid()) == f"{harness}-1"
 
@@ -86,7 +87,7 @@ def test_only_generated_names_are_sessions(env):
     generated = ["claude-1", "codex-12/0a1b2c", "gemini-0a1b2c3d", "cursor-unidentified"]
     chosen = ["claude-backend", "codex-2nd", "mcp-server/x", "claude-", "claude", "ana-1"]
     assert [name for name in generated + chosen if agent_names.is_session(name)] == generated
-    assert agent_names.at_work(generated + chosen, env) == chosen
+    assert KnownActors(env).not_ended(generated + chosen) == chosen
 
 
 def test_the_terminal_of_an_ide_is_the_person(env):

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from synapse_git.agents import agent_names
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
@@ -80,7 +80,7 @@ def unattended_failures(here: Checkout) -> dict[str, state.Failure]:
     return {
         name: failure
         for name, failure in state.read(here).failures.items()
-        if not agent_names.at_work(failure.told, os.environ) and branches.tip(here.common_dir, name) == failure.commit
+        if not KnownActors(os.environ).not_ended(failure.told) and branches.tip(here.common_dir, name) == failure.commit
     }
 
 

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from synapse_git.agents import agent_names
-from synapse_git.agents.agent_names import OVER, AgentSession
+from synapse_git.agents.actor import OVER, Actor
 from synapse_git.history.lines.writers import Writer
 
 BASE = "first\nsecond\nthird\n"
@@ -17,7 +17,7 @@ def begin_call(here):
 
 
 def start_session(name):
-    agent_names.keep_session(AgentSession(name, f"id-{time.time()}", began=time.time()), os.environ)
+    agent_names.keep_session(Actor(name, f"id-{time.time()}", began=time.time()), os.environ)
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_a_later_session_with_the_same_name_only_inherits_the_commit(here):
     here.by_person("git reset -q --soft HEAD~1")
     assert here.state("a").ownership.owners == {Writer(("claude-1",))}
     here.by("claude-1", "git commit -qam early")
-    agent_names.keep_session(AgentSession("claude-1", "ended", OVER), os.environ)
+    agent_names.keep_session(Actor("claude-1", "ended", OVER), os.environ)
     start_session("claude-1")
     here.by_person("git reset -q --soft HEAD~1")
     assert here.owners("a") == [""]
@@ -90,7 +90,7 @@ def test_a_session_inherits_what_it_takes_out_of_an_ended_sessions_commit(here):
     start_session("claude-1")
     here.by("claude-1", "echo early >>a")
     here.by("claude-1", "git commit -qam early")
-    agent_names.keep_session(AgentSession("claude-1", "ended", OVER), os.environ)
+    agent_names.keep_session(Actor("claude-1", "ended", OVER), os.environ)
     start_session("claude-2")
     here.by("claude-2", "git reset -q --soft HEAD~1")
     assert here.state("a").ownership.owners == {Writer(("claude-2",), inherited="ended")}

@@ -50,7 +50,7 @@ def repo(box: Box) -> Iterator[Path]:
     shutil.copytree(box.home.parent / "work/pattern", root)
     yield root
     for session in agent_names.sessions(box.env):  # each that goes on makes the hub slower for all later tests
-        if not agent_names.is_over(session):
+        if not session.is_over():
             SimulatedAgent(box, root, session.id, program=session.name.partition("-")[0]).end_session()
     for held in hub_client.claims(box.env):
         task = {"task_id": held["task_id"], "namespace": held["namespace"], "agent": held["owner"]}

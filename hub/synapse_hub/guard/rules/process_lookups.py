@@ -8,8 +8,7 @@ from contextlib import suppress
 
 import psutil
 
-from synapse_git.agents import agent_names
-from synapse_git.agents.agent_names import AgentSession
+from synapse_git.agents.actor import Actor
 from synapse_git.agents.programs import program_of
 from synapse_git.base import processes
 from synapse_git.client.hook_protocol import AGENT_HOOK
@@ -25,7 +24,7 @@ def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[Signall
     caller = top(scene.agent)
     if not scene.home and not scene.sessions.places_of(caller):
         return  # the session has never worked in a guarded checkout
-    live = [session for session in scene.sessions.known() if not agent_names.is_over(session)]
+    live = [session for session in scene.sessions.known() if not session.is_over()]
     foreign, own = [], []
     for process in process_search.targets(effect, directory):
         with suppress(psutil.Error, OSError):
@@ -46,7 +45,7 @@ def _is_hook(process: psutil.Process) -> bool:
     return any(AGENT_HOOK in word for word in words)
 
 
-def _owners(process: psutil.Process, live: Sequence[AgentSession], caller: str) -> set[str]:
+def _owners(process: psutil.Process, live: Sequence[Actor], caller: str) -> set[str]:
     """The sessions that ``process`` may belong to: those of the nearest agent at or above it."""
     for ancestor in (process, *process.parents()):
         if ancestor.pid == os.getpid():
@@ -60,7 +59,7 @@ def _owners(process: psutil.Process, live: Sequence[AgentSession], caller: str) 
     return _started_by(process, live)
 
 
-def _started_by(process: psutil.Process, live: Sequence[AgentSession]) -> set[str]:
+def _started_by(process: psutil.Process, live: Sequence[Actor]) -> set[str]:
     """The sessions that the process's environment names. A server keeps that after its shell has exited."""
     try:
         env = process.environ()

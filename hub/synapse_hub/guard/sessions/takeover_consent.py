@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.agents import agent_tasks, pending_calls
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.agents.consent import Stake, Topic
 from synapse_git.agents.programs import program_of
@@ -77,7 +77,7 @@ class TakeoverConsent:
     def _is_open(self, name: str) -> bool:
         session = self._sessions.get(name)
         if session and session.pid:
-            return not agent_names.is_over(session)
+            return not session.is_over()
         return self._sessions.is_live(name)
 
     def _require_yes(self, actor: str, stake: Stake) -> None:

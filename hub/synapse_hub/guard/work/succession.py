@@ -9,7 +9,7 @@ from collections.abc import Collection
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
-from synapse_git.agents.agent_names import AgentSession
+from synapse_git.agents.actor import Actor
 from synapse_git.base import processes
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
@@ -69,11 +69,11 @@ class Succession:
                 # It has no task now, and is idle for whoever waits for its files.
                 agent_tasks.put(self._sessions.env, earlier.name, agent_tasks.AgentTask(since=time.time()))
 
-    def _cleared_from(self, event: AgentEvent, replaced: AgentSession | None) -> AgentSession | None:
+    def _cleared_from(self, event: AgentEvent, replaced: Actor | None) -> Actor | None:
         """The session that had this id before a ``/clear``. None if it still runs elsewhere."""
         same = (one for one in self._sessions.known() if one.first_id == event.session)
         found = next((one for one in same if one.name.startswith(f"{event.harness}-")), None)
-        return found if found and (found == replaced or agent_names.is_over(found)) else None
+        return found if found and (found == replaced or found.is_over()) else None
 
     def leave_other_chats(self, event: AgentEvent, pid: int) -> None:
         """The person has switched to another chat in the same terminal, so the idle ones there count as ended.
@@ -93,13 +93,13 @@ class Succession:
         task = agent_tasks.of(self._sessions.env, session)
         return task is not None and not task.working and not self._sessions.subagents_of(session)
 
-    def _forked_from(self, event: AgentEvent, process: int, home: Checkout) -> AgentSession | None:
+    def _forked_from(self, event: AgentEvent, process: int, home: Checkout) -> Actor | None:
         """The session on the command line, else the latest here. None if that still runs: it keeps its work."""
         words = [word.rpartition("=")[2] for word in processes.command_line(process)]
         own = [one for one in agent_names.sessions(self._sessions.env) if one.name.startswith(f"{event.harness}-")]
         named = [one for one in own if one.id in words]
         found = next(iter(named or [one for one in own if home.root in one.places]), None)
-        return found if found and agent_names.is_over(found) else None
+        return found if found and found.is_over() else None
 
     def begin(self, agent: str, event: AgentEvent, home: Checkout) -> None:
         """A session starts or is resumed. It gets back the lines of its commits that another one has reset."""

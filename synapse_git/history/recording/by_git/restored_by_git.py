@@ -15,7 +15,7 @@ from itertools import groupby, islice
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
-from synapse_git.agents.agent_names import AgentSession
+from synapse_git.agents.actor import Actor
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_order, line_owners, same_file
@@ -294,12 +294,12 @@ class GitReturns:
             return replace(owner, seen=0.0)
         same = [known for name in names if (known := self._sessions.get(name)) and known.began <= at]
         heir = self._sessions.get(_session_of(acting.agents[0])) if len(acting.agents) == 1 else None
-        if heir and heir.began > at and all(map(agent_names.is_over, same)):
+        if heir and heir.began > at and all(map(Actor.is_over, same)):
             return Writer(acting.agents, inherited=owner.inherited or (same[0].id if same else names[0]))
         return replace(owner, agents=names, seen=0.0) if len(same) == len(names) else PERSON
 
     @cached_property
-    def _sessions(self) -> dict[str, AgentSession]:
+    def _sessions(self) -> dict[str, Actor]:
         return {session.name: session for session in agent_names.sessions(os.environ)}
 
 

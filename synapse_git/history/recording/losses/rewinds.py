@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.agents.known_actors import ActorState, KnownActors
 from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from synapse_git.history.recording.checkout.reading import Reading, has_content
@@ -65,7 +66,7 @@ def _may_be_a_checkpoint(store: Store, worktree: int, tree: WorkingTree, reading
 
 def _was_idle(session: str, at: float) -> bool:
     """Its next turn may have begun before the change is seen. An ended session has no program that could rewind."""
-    if not agent_names.at_work([session], os.environ):
+    if KnownActors(os.environ).state(session) is ActorState.ENDED:
         return False
     task = agent_tasks.of(os.environ, session)
     return task is not None and (task.since > at if task.working else task.since <= at + CLOCK_STEP_S)
