@@ -175,7 +175,7 @@ class Places:
         )
 
     def _task(self, claim: Claim) -> Task:
-        paths = [show(path) for path in islice(claim.paths, SHOWN_PATHS)]
+        paths = [show(from_wire(path)) for path in islice(claim.paths, SHOWN_PATHS)]
         return Task(claim.task_id, texts.said(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
 
     def _title(self, claim: Claim) -> str:
