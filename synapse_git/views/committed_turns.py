@@ -23,15 +23,26 @@ class CommittedTurns:
 
     def has(self, summary: TurnSummary) -> bool:
         """Tell whether HEAD has some of the turn, and no more of it is left to commit. Raises: CheckoutError."""
+        changes = self._changes_if_closed(summary)
+        return any(self._is_in_head(path, *sides) for path, sides in changes)
+
+    def has_left_nothing(self, summary: TurnSummary) -> bool:
+        """Tell whether the turn is committed or discarded, and not just stashed. Raises: CheckoutError."""
+        paths = {path for path, _ in self._changes_if_closed(summary)}
+        stashed = {stored.path for stored in self._work.store.stashed_removals(self._work.worktree)}
+        return bool(paths) and (paths.isdisjoint(stashed) or self.has(summary))
+
+    def _changes_if_closed(self, summary: TurnSummary) -> list[tuple[str, tuple[Blob, Blob]]]:
+        """List each file of the turn with its two sides. Empty if any of that may be left to commit."""
         changes: list[tuple[str, tuple[Blob, Blob]]] = []
         for part in summary.parts:
             if part.root != self._work.tree.root or any(map(self._work.file, part.not_kept)):
-                return False
+                return []
             for sides in part.sides:
                 changes += sides.items()
         if any(self._is_left_to_commit(path, *sides) for path, sides in changes):
-            return False
-        return any(self._is_in_head(path, *sides) for path, sides in changes)
+            return []
+        return changes
 
     def _is_left_to_commit(self, path: str, old: Blob, new: Blob) -> bool:
         state = self._work.store.file(self._work.worktree, path)

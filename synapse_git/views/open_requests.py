@@ -15,7 +15,7 @@ from synapse_git.views.committed_turns import CommittedTurns
 
 
 def among(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
-    """Leave out the requests whose turn is undone or committed. ``requests`` has the oldest first."""
+    """Leave out the requests whose turn is undone, committed or discarded. ``requests`` has the oldest first."""
     recorded = turns.of(work.store, agent)
     by_prompt = {turn.prompt: turn for turn in recorded}
     wanted = []
@@ -24,7 +24,7 @@ def among(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
         if turn and undone.is_surely_undone(work.store, turn):
             continue
         # The agent may have stopped between two commits of its last request.
-        if turn and request != requests[-1] and _is_committed(work, _with_replies(turn, recorded)):
+        if turn and request != requests[-1] and _is_closed(work, _with_replies(turn, recorded)):
             continue
         wanted.append(request)
     return wanted
@@ -40,12 +40,12 @@ def _with_replies(first: Turn, recorded: Sequence[Turn]) -> list[Turn]:
     return found
 
 
-def _is_committed(work: Work, chosen: Sequence[Turn]) -> bool:
-    """Have these turns changed something, and is all of that committed? False if it cannot be told."""
+def _is_closed(work: Work, chosen: Sequence[Turn]) -> bool:
+    """Have these turns changed something, and is all of that committed or discarded? False if it cannot be told."""
     try:
         with closing(review.TurnReview(work.store, work.tree)) as reviewed:
             summaries = reviewed.summaries(chosen, review.not_hidden(), counted=False)
             with_changes = [summary for summary in summaries if summary.parts]
-            return bool(with_changes) and all(map(CommittedTurns(work).has, with_changes))
+            return bool(with_changes) and all(map(CommittedTurns(work).has_left_nothing, with_changes))
     except CheckoutError:
         return False

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import NamedTuple
 
-from synapse_git.agents import agent_tasks, pending_calls, running_calls, unchecked_calls
-from synapse_git.agents.programs import PROGRAMS
+from synapse_git.agents import agent_names, agent_tasks, pending_calls, running_calls, unchecked_calls
+from synapse_git.agents.programs import PROGRAMS, program_of
 from synapse_git.base import hub_process, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common import other_hosts
@@ -78,8 +78,10 @@ def _add_untrusted_hooks(warnings: Warnings, here: Checkout, env: Mapping[str, s
         return
     from synapse_hooks.agents import install  # slow to load
 
+    # Only a hook records where a session is. An option of Codex runs hooks without that trust.
+    hooked = [program_of(actor.name) for actor in agent_names.sessions(env) if actor.places and not actor.is_over()]
     for name, state in sorted(install.states(here.outer.root, env, names)):
-        if state == "off":
+        if state == "off" and PROGRAMS[name] not in hooked:
             warnings.other.append(
                 f"{PROGRAMS[name].title} is not guarded: it has not trusted our hooks, or they are turned off. "
                 "See: synapse-git agents status"

@@ -147,10 +147,11 @@ def test_a_task_that_the_last_release_handed_over_keeps_its_lines(box, tmp_path)
     assert uncommitted(box) == []
 
 
-def test_a_request_outlasts_a_failed_session_without_uncommitted_work(box, repo, claude):
+@pytest.mark.parametrize("discard", ["synapse-git undo", "git restore src/a.py"])
+def test_a_request_outlasts_a_failed_session_without_uncommitted_work(box, repo, claude, discard):
     first = claude("first")
     first.play_turn("remove the plums", ["echo unwanted >src/a.py"])
-    box.done("synapse-git", "undo")
+    box.done(*discard.split())
     first.event("UserPromptSubmit", prompt="add the pears")
     first.event("StopFailure", error="rate_limit")
     first.exit()
