@@ -110,6 +110,15 @@ class OwnProcess(InstalledHooks):
         return _Below(box, program, cwd, self._child)
 
 
+class Server(OwnProcess):
+    """A process whose command line says that it serves chats for another program."""
+
+    def __init__(self, box: Box, program: str, cwd: Path) -> None:
+        InstalledHooks.__init__(self, box, program, cwd)
+        script = Path(__file__).with_name("agent_process.py")
+        self._child = _Child([sys.executable, "-S", "-X", "app-server", script], cwd, box.env)
+
+
 class _Below(InstalledHooks):
     has_own_process = True
 

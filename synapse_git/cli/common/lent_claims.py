@@ -26,9 +26,10 @@ def task_to_extend(context: Context, task: str, wanted: Sequence[str]) -> str:
 
     A claim under the caller's own name would wait for its own run. So the paths are added to that task.
     """
+    wanted = wanted or [repo_paths.ROOT]
     for claim in _lent(context):
         counts_here = claim["worktree"] in ("", context.checkout.tree())
-        overlaps = counts_here and any(_overlaps(claim, path) for path in wanted or [repo_paths.ROOT])
+        overlaps = counts_here and any(_overlaps(claim, path) for path in wanted)
         if overlaps or claim["task_id"] == task:
             _act_as_holder(context, claim)
             return str(claim["task_id"])

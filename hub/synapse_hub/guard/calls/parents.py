@@ -99,9 +99,10 @@ class Parents:
         if not runs or not session.id:
             return session
         by_process = {claim.process: claim for claim in self._claims.state().claims.values()}
-        for claim in filter(None, map(by_process.get, reversed(runs))):
-            return session._replace(holder=self._actors.key_of(claim.owner), task=claim.task_id)
-        return session
+        claims = [by_process[process] for process in runs if process in by_process]
+        if not claims:
+            return session
+        return session._replace(holder=self._actors.key_of(claims[-1].owner), task=claims[-1].task_id)
 
     def _pass(self, session: Actor, parent: str, *, joins_turn: bool, claims_files: bool = False) -> None:
         try:

@@ -2,6 +2,8 @@
 
 import pytest
 
+from synapse_git.agents import agent_names
+from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
 
 
@@ -35,6 +37,21 @@ def test_a_delegate_edits_but_neither_discards_nor_commits_and_its_lines_pass_ba
     starter.run("synapse-git commit -m basket")
     assert box.done("git", "status", "--porcelain") == ""
     assert "mend the basket" in box.done("synapse-git", "turns")
+
+
+def test_each_job_of_a_lasting_server_is_a_delegate(box, starter):
+    box.done("synapse-git", "agents", "install", "codex", "--user")
+    server = routes.Server(box, "codex", box.cwd)
+    for path in ("src/first.txt", "src/second.txt"):
+        with starter.calling("Bash", command="node codex-companion.mjs task"):
+            chat = SimulatedAgent.started(box, program="codex", route=lambda *_: server, env=starter.shell_env)
+            edit = chat.begin_edit(box.cwd / path)
+            assert edit.ok, "the starter's claim refuses its job"
+            box.write(path)
+            chat.end(edit)
+            chat.event("Stop", turn_id="1")
+            assert agent_names.record_of(chat.name, box.env).is_spawned
+    starter.run("git add -A && git commit -qm basket")
 
 
 def test_a_delegate_that_outlives_the_call_is_a_neighbour(box, starter):

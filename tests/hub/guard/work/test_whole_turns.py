@@ -41,6 +41,7 @@ def test_a_delegate_is_undone_with_its_starter_or_alone(box, agent):
         assert "waits for you" in delegate.run("synapse-git run --wait 20s . -- true", check=False).result.err
         delegate.exit()
     agent.event("Stop")
+    assert "guide.txt" in box.done("synapse-git", "diff", "--last")
     assert left_after(box, "undo") == ["kept.txt"]
     assert left_after(box, "redo") == ["feature.txt", "guide.txt", "kept.txt"]
     assert left_after(box, "undo", "claude-2") == ["feature.txt", "kept.txt"]
