@@ -67,7 +67,7 @@ class _TurnRow(NamedTuple):
 def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: int, everything: bool) -> None:
     """List agents' turns: each prompt and what it changed.
 
-    A turn is all that an agent does between two of your prompts, with its commands and subagents, in any worktree.
+    A turn is all that an agent does for one of your prompts, with its commands and subagents, in any worktree.
 
     \b
       synapse-git turns claude-1

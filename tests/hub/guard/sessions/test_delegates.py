@@ -39,6 +39,16 @@ def test_a_delegate_edits_but_neither_discards_nor_commits_and_its_lines_pass_ba
     assert "mend the basket" in box.done("synapse-git", "turns")
 
 
+def test_the_last_delegate_of_a_call_commits_what_the_earlier_ones_wrote(box, starter):
+    with starter.calling("Bash", command="./write-and-review"):
+        for line in ("first", "second"):  # the second one's claim ends on a file whose lines have passed already
+            writer = start_delegate(box, starter)
+            writer.append("lib/feature.txt", line)
+            writer.exit()
+        start_delegate(box, starter).run("git add lib && git commit -qm feature")
+    assert box.done("git", "status", "--porcelain").strip() == "?? src/basket.txt"
+
+
 def test_each_job_of_a_lasting_server_is_a_delegate(box, starter):
     box.done("synapse-git", "agents", "install", "codex", "--user")
     server = routes.Server(box, "codex", box.cwd)
