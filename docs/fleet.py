@@ -16,7 +16,13 @@ TASKS = {
 
 # `claude -p` answers Ctrl-C with exit status 0, so only the signal tells that its work is unfinished.
 interrupted = threading.Event()
-signal.signal(signal.SIGINT, lambda *_: interrupted.set())
+
+
+def interrupt(*_: object) -> None:
+    """Let the running tasks set their drafts aside. A second Ctrl-C also ends the tasks that wait."""
+    interrupted.set()
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    print("Stopping. Press Ctrl-C again to quit at once.", file=sys.stderr)
 
 
 def stop_if_interrupted() -> None:
@@ -48,6 +54,7 @@ def work(name: str, paths: list[str], prompt: str) -> None:
             raise
 
 
+signal.signal(signal.SIGINT, interrupt)
 with ThreadPoolExecutor() as pool:
     attempts = {name: pool.submit(work, name, *details) for name, details in TASKS.items()}
 for name, attempt in attempts.items():

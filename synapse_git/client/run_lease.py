@@ -27,10 +27,10 @@ _LOST = ("NOT_HELD", "INVALID_SCOPE", "LEASE_LIVE")
 class RunLease:
     """The claim of one command. ``granted``: the hub's answer. ``is_remote``: another machine has granted it.
 
-    Times are by the wall clock, which goes on while the machine sleeps.
+    ``asked_at``: when the wait for it began. Times are by the wall clock, which goes on while the machine sleeps.
     """
 
-    def __init__(self, caller: Caller, granted: Mapping[str, Any], *, is_remote: bool) -> None:
+    def __init__(self, caller: Caller, granted: Mapping[str, Any], asked_at: float, *, is_remote: bool) -> None:
         self._caller = caller
         self._is_remote = is_remote
         self._task = {"agent": caller.agent, "namespace": granted["namespace"], "task_id": granted["task_id"]}
@@ -39,10 +39,20 @@ class RunLease:
         self._expires_at = self._extend_at = math.inf
         self._is_taken = False
         self._released = threading.Event()
-        self._note_expiry(granted, granted["now"], time.time())
+        self._note_expiry(granted, granted["now"], asked_at)
 
     def keep_alive(self) -> None:
-        """Watch and extend the lease in a thread, until `release`."""
+        """Watch and extend the lease in a thread, until `release`. Call it before the command starts.
+
+        Raises:
+            Refused: the grant may have expired before it was read, as when the waiter was suspended.
+        """
+        if time.time() > self._extend_at:
+            with suppress(SynapseError):
+                self._extend()
+            if loss := self.loss():
+                detail = f"the claim was lost before the command started: {loss}"
+                raise Refused({"reason": "NOT_HELD", "detail": detail, "fix": "Nothing was run. Try again"})
         threading.Thread(target=self._poll, daemon=True).start()
 
     def loss(self) -> str:

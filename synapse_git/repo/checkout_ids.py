@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import NamedTuple, TypeVar
 
-from synapse_git.base import files, hub_process
+from synapse_git.base import files, hub_process, texts
 from synapse_git.base.errors import AnotherHub, CheckoutError
 
 T = TypeVar("T")
@@ -99,7 +99,8 @@ def _write(path: str, text: bytes, *, exclusive: bool = False) -> None:
         with suppress(FileNotFoundError):
             os.unlink(draft)
     except OSError as error:
-        raise CheckoutError(f"cannot write {path}: {error.strerror}. Make the git dir writable") from error
+        fix = texts.outside_sandbox() if texts.is_in_codex() else "Make the git dir writable"
+        raise CheckoutError(f"cannot write {path}: {error.strerror}. {fix}") from error
 
 
 # ---- the id of a worktree or repository ----
