@@ -14,7 +14,7 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names, rights
-from synapse_git.agents.actor import Actor, ActorKind
+from synapse_git.agents.actor import OVER, Actor, ActorKind
 from synapse_git.agents.known_actors import ActorState, KnownActors
 from synapse_git.agents.rights import Relation, Verb
 from synapse_git.history.lines.writers import Writer, Writers
@@ -42,7 +42,9 @@ class Viewpoint:
         holders = self._holders(writer)
         found = max(map(self.relation_to, holders), key=lambda row: row.value, default=Relation.PERSONS)
         is_received = holders != writer.agents and agent_names.related(holders[0], self._agent)
-        return Relation.PASSED if is_received else found
+        if is_received or (found is Relation.OWN and self._is_from_before_run(writer)):
+            return Relation.PASSED
+        return found
 
     def relation_to(self, name: str) -> Relation:
         """Find the row for the lines that the agent ``name`` has now."""
@@ -77,7 +79,7 @@ class Viewpoint:
         holders = self._holders(writer)
         # What may be the person's, or came from Git, follows nobody.
         if self._named and not writer.is_doubtful and writer.how != "git":
-            if run := self._named_run(holders):
+            if run := self._named_run(writer, holders):
                 return run
             if self._agent and all(map(self._is_predecessor, holders)):
                 return self._me.name
@@ -114,10 +116,20 @@ class Viewpoint:
         name = key if key in self._named else self._actors.name_of(key)
         return (name,) if name else writer.agents
 
-    def _named_run(self, holders: Iterable[str]) -> str:
-        """Find the named run in which all of ``holders`` work or have worked."""
-        runs = {actor.run_name if actor else "" for actor in map(self._actors.get, holders)}
+    def _named_run(self, writer: Writer, holders: Iterable[str]) -> str:
+        """Find the named run in which the change was made. A session may have been resumed in several."""
+        actors = [self._actors.get(holder) or Actor(holder) for holder in holders]
+        if not writer.passed_to:
+            recorded = [name for name in writer.awaited_by if not agent_names.is_session(name)]
+            if recorded or all(actor.pid == OVER for actor in actors):
+                return next((name for name in recorded if name in self._named), "")
+        runs = {actor.run_name for actor in actors}
         return runs.pop() if len(runs) == 1 and runs <= self._named else ""
+
+    def _is_from_before_run(self, writer: Writer) -> bool:
+        """Has an earlier try written it before its session was resumed inside the run?"""
+        run = self._me.run_name
+        return bool(run) and run not in (*writer.awaited_by, *writer.agents) and not writer.may_be(self._agent)
 
     def _is_predecessor(self, name: str) -> bool:
         return not agent_names.related(name, self._agent) and self.relation_to(name) in _TAKEN_ON

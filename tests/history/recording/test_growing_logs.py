@@ -24,8 +24,9 @@ def test_a_log_is_copied_again_after_the_interval(here, monkeypatch):
     assert here.lost() == []
 
 
-def test_a_tracked_file_and_one_that_grows_elsewhere_are_always_copied(here):
+def test_a_tracked_file_a_table_and_one_that_grows_elsewhere_are_always_copied(here):
     for number in range(6):
-        here.by_person(f"echo line {number} >>a; (seq 10 1{number}; echo the last line) >draft")
+        here.by_person(f"echo line {number} | tee -a data.csv >>a; (seq 10 1{number}; echo the last line) >draft.log")
     assert has_current_copy(here, "a")
-    assert has_current_copy(here, "draft")
+    assert has_current_copy(here, "draft.log")
+    assert has_current_copy(here, "data.csv")

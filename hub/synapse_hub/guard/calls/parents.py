@@ -16,6 +16,7 @@ from synapse_git.base.errors import SynapseError
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.claims.handoffs import Handoffs
 from synapse_hub.guard.dialects import DIALECTS
+from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.sessions import delegates, terminals
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
@@ -59,6 +60,15 @@ class Parents:
         if request != session.request:
             self._sessions.put(session._replace(request=request))
 
+    def follow_work(self, run: HookRun) -> None:
+        """Give the person's run the turns and changes of its worker so far. The script may name them before it ends."""
+        runs_our_command = run.event.moment is Moment.BEFORE and "synapse-git" in run.event.command
+        if not runs_our_command and run.event.moment not in (Moment.PROMPT, Moment.TURN_END):
+            return
+        session = self._actors.get(run.agent)
+        if session and session.kind is ActorKind.WORKER and session.holder == session.run_name:
+            self._pass(session, session.run_name, joins_turn=True)
+
     def follow_end(self, agent: str) -> None:
         """Pass the lines of a session that has ended, since the script around it may commit them next."""
         session = self._sessions.get(agent)
@@ -68,6 +78,7 @@ class Parents:
             self._pass(session, session.starter, joins_turn=True)
         elif session.kind is ActorKind.WORKER and session.holder == session.run_name:
             self._pass(session, session.run_name, joins_turn=True)
+            self._ends.pass_claims(agent, session.run_name)
             if task := agent_tasks.of(self._sessions.env, agent):  # for a takeover under the run's name
                 agent_tasks.put(self._sessions.env, session.run_name, task._replace(working=False))
         elif session.kind is ActorKind.WORKER and (holder := self._actors.name_of(session.holder)):

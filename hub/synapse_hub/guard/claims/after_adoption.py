@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
+from synapse_git.agents import agent_tasks
 from synapse_git.changes.work.adoption import Request
 from synapse_git.history import sharing
 from synapse_git.history.sharing import Shared
@@ -12,7 +13,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.presence import Presence
-from synapse_hub.guard.sessions.notice_kinds import Adopted
+from synapse_hub.guard.sessions.notice_kinds import Adopted, Remark
 from synapse_hub.guard.sessions.registry import Sessions
 
 
@@ -29,6 +30,16 @@ class AfterAdoption:
         self.move_claims(here, receiver, paths)
         if not request.actor and self._is_present(receiver):
             self._sessions.notices.post(receiver, Adopted(here.root, receiver, tuple(paths)))
+            self._reverse_takeover(receiver, request.writer)
+
+    def _reverse_takeover(self, receiver: str, giver: str) -> None:
+        """If the person gives a successor's lines back, the predecessor is no longer told to stop."""
+        env = self._sessions.env
+        task = agent_tasks.of(env, receiver)
+        if task and task.taken_by == giver:
+            order = Remark(f"synapse-git: {agent_tasks.taken_over(env, receiver, giver)}")
+            self._sessions.notices.withdraw(receiver, [order])
+            agent_tasks.put(env, receiver, task._replace(taken_by=""))
 
     def move_claims(self, here: Checkout, receiver: str, paths: Sequence[str]) -> None:
         """Have ``receiver`` hold the files in which it has got lines, unless others need them. Raises: SynapseError."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import stat
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -33,6 +34,8 @@ _SAMPLED_ABOVE_BYTES = 64 << 10
 # A binary counts as changing all the time after this many copies in quick succession. Fewer may be a person's saves.
 _SAMPLED_FROM_STREAK = 10
 # An untracked file of this size counts as a log if it is appended to after this many copies in quick succession.
+# Sampling gives up the owners of a file's lines, so a table of data that grows must not count as a log.
+_LOG_NAME = re.compile(r"(^|/)(logs?/.*|output|events\.\w+)$|[._-](log|out|err)(\.(txt|jsonl?|\d+))?$")
 _LOG_ABOVE_BYTES = 256 << 10
 _LOG_FROM_STREAK = 3
 _READ_ATTEMPTS = 3
@@ -224,8 +227,10 @@ class Reader:
         return one.size > _SAMPLED_ABOVE_BYTES and old.ownership.runs is None and old.streak >= _SAMPLED_FROM_STREAK
 
     def _is_growing_log(self, reading: Reading, old: FileState) -> bool:
-        """Is it a large untracked file that keeps growing at its end? Each copy would repeat all of it."""
+        """Is it a large untracked log that keeps growing at its end? Each copy would repeat all of it."""
         if reading.base or old.streak < _LOG_FROM_STREAK or not _LOG_ABOVE_BYTES < old.copy.size <= reading.size:
+            return False
+        if not _LOG_NAME.search(reading.path):
             return False
         if old.pending:  # it is sampled already
             return old.pending == "due"

@@ -123,7 +123,7 @@ def test_every_refusal_is_in_the_log(box: Box, repo: Path) -> None:
     agent, other = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert agent.write("src/b.py").ok and other.write("CHANGELOG.md").ok
     assert "CHANGELOG.md" in agent.dry_run("git stash -u").reason
-    assert "is at work" in agent.dry_run("git switch side").reason
+    assert "has unfinished work" in agent.dry_run("git switch side").reason
     assert box.run("bash", "-c", "git add -A && git commit -m all", cwd=repo, env=agent.shell_env).code == 1
     refusals = [line for line in box.synapse("log", cwd=repo).out.splitlines() if " was refused: " in line][-3:]
     assert "git stash would put aside unfinished work: CHANGELOG.md" in refusals[0]

@@ -116,6 +116,8 @@ def test_the_empty_prompt_after_each_of_qwens_tools_is_passed_over(box, repo, se
     qwen = sender(MARKS["qwen"], "qwen")
     qwen.send("SessionStart")
     qwen.send("UserPromptSubmit", prompt="Add a cart, with the text of a file", submitted_prompt="Add a cart")
+    for event in ("PreToolUse", "PostToolUse"):
+        qwen.send(event, tool_name="run_shell_command", tool_input={"command": "ls"})
     qwen.send("Stop")
     qwen.send("UserPromptSubmit", prompt="")
     shown = box.done("synapse-git", "status", cwd=repo)

@@ -83,4 +83,4 @@ def test_an_agent_is_not_told_how_to_override() -> None:
         refusal_text.text(problem, Refused(COMMIT, ["a"], ["a"], by_agent=by_agent)) for by_agent in (False, True)
     )
     assert 'SYNAPSE_OVERRIDE="why" git commit …' in person
-    assert "SYNAPSE_OVERRIDE" not in agent and "The user" in agent
+    assert "SYNAPSE_OVERRIDE" not in agent and "Only the user" in agent

@@ -60,3 +60,32 @@ def test_a_background_worker_gets_only_the_runs_claim_and_joins_no_turn(box, wor
     box.done("synapse-git", "undo", holder.name, "--last")
     assert uncommitted(box) == ["src/basket.txt"]
     holder.run("git add -A && git commit -qm basket")
+
+
+def test_the_script_can_undo_the_work_of_a_worker_that_is_still_open(box, worker):
+    with holding(box, "-t", "job", "src") as env:
+        worker(env).event("Stop")
+        box.done("synapse-git", "undo", "run-job", env=env)
+    assert uncommitted(box) == []
+
+
+def test_a_retry_discards_its_draft_without_a_report_and_the_script_gets_its_claims(box, worker):
+    with holding(box, "-t", "job", "src") as env:
+        first = worker(env)
+        first.write("src/a.py")
+        first.run("synapse-git claim -t extra docs")
+        first.exit()
+        box.done("synapse-git", "release", "-t", "extra", env=env)
+        assert "took away" not in worker(env).run("git reset -q --hard").told
+
+
+def test_a_resumed_session_brings_no_older_lines_into_a_run(box, worker, claude):
+    earlier = claude("resumed")
+    earlier.play_turn("write a guide", ["echo guide >guide.txt"])
+    earlier.exit()
+    with holding(box, "-t", "job", "src") as env:
+        resumed = SimulatedAgent.started(box, session="resumed", source="resume", route=routes.OwnProcess, env=env)
+        resumed.play_turn("add a basket", ["echo basket >src/new.txt"])
+        resumed.exit()
+        assert "guide.txt" not in box.done("synapse-git", "diff", "run-job")
+        assert "guide.txt" in worker(env).run("git clean -fdq", check=False).question

@@ -51,7 +51,7 @@ def test_a_refusal_names_all_agents_in_the_file_and_calls_no_idle_one_working(bo
     refusals = [denied, three.run("git commit -qam all", check=False).result.err]
     box.done("git", "config", "synapse.guard.share", "false")
     for refusal in (*refusals, three.edit(FILE, "line(5)", "by three", check=False).refusal):
-        assert "claude-1 holds " in refusal and "claude-1 is idle" in refusal and "is working" not in refusal
+        assert "SCOPE_CONFLICT" in refusal and "claude-1 is idle" in refusal and "is working" not in refusal
 
 
 def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_the_holders(box, pair):

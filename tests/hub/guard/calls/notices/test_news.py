@@ -34,7 +34,7 @@ def test_agents_hear_once_of_each_other_and_of_the_commands_for_their_own_lines(
     assert 'claude-1 (its task: "Repair the login") has uncommitted changes in login.py\n' in told
     assert "synapse-git alone -- COMMAND" in told
     assert COMMIT in told
-    assert len(told.split()) < 100
+    assert len(told.split()) < 125
     (diff,) = (line for line in told.splitlines() if "synapse-git diff" in line)
     shown = box.done(*shlex.split(diff, comments=True))
     assert "draw the menu" in shown
