@@ -167,3 +167,10 @@ def test_the_holder_can_pop_what_another_has_stashed(repo, writer, reviewer):
     reviewer.event("Stop")
     assert insist(writer, "git stash pop").ok
     assert DEBUG in (repo / "src/a.py").read_text()
+
+
+def test_a_held_file_is_said_to_be_editable_only_if_it_is(box, reviewer):
+    for command in ("check", "claim"):
+        assert "no claim to edit" in reviewer.run(f"synapse-git {command} src/a.py", check=False).text
+    box.done("git", "config", "synapse.guard.share", "false")
+    assert "no claim to edit" not in reviewer.run("synapse-git check src/a.py", check=False).text
