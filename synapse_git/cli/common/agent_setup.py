@@ -25,7 +25,7 @@ def next_step(root: str, env: Mapping[str, str]) -> str:
         return f"start {' or '.join(names)} as usual: agents claim files by editing them"
     if stuck := sorted({name for name, state in states if state in ("off", "outdated")}):
         return f"the hooks of {' and '.join(stuck)} need attention: synapse-git agents status"
-    return "Your coding agents have no hooks yet. Next: synapse-git setup"
+    return "No coding agent has our hooks yet. Next: synapse-git setup"
 
 
 def _asking(states: set[tuple[str, str]]) -> list[str]:
