@@ -73,7 +73,7 @@ def test_by_default_it_listens_on_all_interfaces_and_prints_a_reachable_address(
         pytest.skip(why)
     with network.Network() as net, net.host(tmp_path, "a") as a, net.host(tmp_path, "b") as b:
         started = a.done("synapse-git", "team", "init", NAMESPACE)
-        url, token = re.search(r"team join (\S+)\n.*once: (\S+)", started).groups()
+        url, token = re.search(r"team join (\S+)\n.*one machine: (\S+)", started).groups()
         assert "on all interfaces" in started and url.startswith(f"https://{net.address('a')}:")
         a.done("synapse-git", *INIT)
         assert join(b, url, token).code == 3
