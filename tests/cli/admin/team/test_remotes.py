@@ -16,7 +16,7 @@ def test_an_added_remote_is_listed_without_credentials_and_reaches_a_member_that
         assert mirror not in b.synapse("team", "status").out
 
         invited = a.done("sh", "-c", re.search("Invite them: (.*)", added.err)[1])
-        assert join(b, *re.search(r"team join (\S+)\n.*once: (\S+)", invited).groups()).code == 0
+        assert join(b, *re.search(r"team join (\S+)\n.*one machine: (\S+)", invited).groups()).code == 0
         assert mirror in b.synapse("team", "status").out
         b.done("synapse-git", "renew", agent="ben")
         assert "note" not in a.synapse("team", "init", NAMESPACE, "--remote", "git@example.org:acme/api").err
