@@ -76,7 +76,7 @@ def test_the_name_of_the_selected_file_is_no_pattern(box):
     for name in ("g[1].py", "g1.py"):
         agent.write(name)
     with live_view(box, LINES="30") as type_until:
-        type_until("", "g[1].py")
+        type_until("", "All files")  # the claims name the file before its list is loaded
         type_until("\t\tjj", "▶ g[1].py")
         type_until("u", "Undo these changes?")
         type_until("y\n", "Press Enter")

@@ -111,7 +111,7 @@ def test_the_page_names_an_uncovered_file_and_what_to_stage_again(box, agent):
 
 def test_the_live_view_keeps_files_that_you_may_have_saved(box, generated):
     with live_view(box) as type_until:
-        type_until("", "made.txt")
+        type_until("", "Turn 1")
         for answer, left in (("\n", ["made.txt", "sure.txt"]), ("k\n", ["made.txt"])):
             type_until("z", "[y/N]")
             type_until("y\n", "[y/k/N]")
