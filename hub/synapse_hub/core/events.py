@@ -135,10 +135,11 @@ class LeaseExpired(TaskEvent, frozen=True, tag="lease_expired"):
 
 
 class ClaimDenied(Evidence, frozen=True, tag="claim_denial"):
-    """A claim was refused."""
+    """A claim was refused. ``waits``: its agent goes on to wait for the holders."""
 
     task_id: str
     reason: str
+    waits: bool = False
 
 
 def extensions(claims: Iterable[Claim], at: float) -> list[LeaseExtended]:

@@ -269,6 +269,8 @@ def _remember_evidence(state: State, event: events.Evidence) -> State:
 def denial_key(event: events.Evidence) -> str:
     """Evidence that says the same within a minute is one event."""
     match event:
+        case events.ClaimDenied(waits=True):
+            what = f"wait for {event.task_id}"
         case events.ClaimDenied():
             what = event.task_id
         case events.GuardDenied():

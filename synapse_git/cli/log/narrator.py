@@ -58,8 +58,6 @@ class Narrator:
         # By namespace and task: the claims without a name.
         self._claims: dict[tuple[str, str], _Claim] = {}
         self._runs: dict[tuple[str, str], Event] = {}
-        # By agent and task: a refused claim that may turn out to be a wait, and its line.
-        self._denials: dict[tuple[str, str], tuple[Event, Line]] = {}
         # By agent: its last refusal, and the line that tells it.
         self._last_refusals: dict[str, tuple[Event, Line]] = {}
         self._refusal_lines: dict[str, Line] = {}
@@ -88,9 +86,6 @@ class Narrator:
         if event["kind"] == "claim_granted" and event["claim"].get("process"):
             claim = event["claim"]
             self._runs[claim["namespace"], claim["task_id"]] = claim
-            if denied := self._denials.pop((claim["owner"], claim["task_id"]), None):
-                denial, line = denied
-                line.text = lines.wait(denial, self._reader, is_over=True)
         elif event["kind"] in ("claim_released", "lease_expired"):
             run = self._runs.pop((event["namespace"], event["task_id"]), None)
             if run and event.get("by") == run["owner"]:
@@ -99,11 +94,9 @@ class Narrator:
 
     def _denied(self, event: Event, line: Line) -> Line | None:
         """Tell of a refused claim. The journal has such an event at the start of each wait, too."""
-        key = event["agent"], event["task_id"]
-        if self.amends:
-            self._denials[key] = event, line
-            if key in self._waiting and ClaimKind.of(event["task_id"]) is not ClaimKind.COMMAND:
-                line.text = lines.wait(event, self._reader, is_over=False)
+        if event.get("waits") and not refusals.is_wait(event["worktree"], event["task_id"]):
+            is_over = self.amends and (event["agent"], event["task_id"]) not in self._waiting
+            line.text = lines.wait(event, self._reader, is_over=is_over)
         return self._refused(event, line)
 
     def _granted(self, at: float, claim: Event) -> Line | None:

@@ -42,6 +42,13 @@ def test_an_automatic_claim_is_told_only_on_request_and_by_its_new_files():
     assert told(*events, amends=False, verbose=True) == [f"claude-1 claimed {path}" for path in "abc"]
 
 
+def test_a_wait_is_no_refusal_whether_it_is_followed_live_or_read_later():
+    denial = refused(0, "ben") | {"kind": "claim_denial", "task_id": "t", "worktree": "", "reason": "SCOPE_CONFLICT"}
+    assert told(denial) == ["ben was refused a (SCOPE_CONFLICT), held by claude-1"]
+    assert told(denial | {"waits": True}, amends=False) == ["ben waits for a, held by claude-1"]
+    assert told(denial | {"waits": True}) == ["ben waited for a, held by claude-1"]
+
+
 def test_taking_an_automatic_claim_away_is_told():
     taken = released(1, "claude-1", "auto:1", by=PERSON, forced=True, reason_text="stuck")
     assert told(granted(0, "claude-1", "auto:1", "a"), taken) == ['you took a away from claude-1: "stuck"']

@@ -41,8 +41,8 @@ def news(event: Event, reader: Reader) -> News | None:
             kind, text = "refused", f"asked you, and was declined: “{reader.quote(event.reason_text)}”"
         case GuardDenied() if event.reason_text:
             kind, text = "refused", f"{was} refused: “{reader.quote(event.reason_text)}”"
-        case ClaimDenied() | GuardDenied(moved=False) if not _is_wait(event):
-            kind, text = "refused", f"{was} refused {_what(event)}: {_holders(event, reader, 'is')} working on it"
+        case ClaimDenied() | GuardDenied(moved=False) if not _is_in_lock_queue(event):
+            kind, text = "refused", _held_up(event, reader, was)
         case GuardOverridden():
             kind, text = "override", _let_through(event, reader)
         case ForeignEditSeen(may_be_own=False) if not _is_by_hand(event):
@@ -77,7 +77,13 @@ def _let_through(event: GuardOverridden, reader: Reader) -> str:
     return f"went ahead with {_what(event)}{held}: “{texts.said(event.reason_text)}”"
 
 
-def _is_wait(event: Event) -> bool:
+def _held_up(event: ClaimDenied | GuardDenied, reader: Reader, was: str) -> str:
+    if isinstance(event, ClaimDenied) and event.waits:
+        return f"began to wait for {_what(event)}: {_holders(event, reader, 'was')} working on it"
+    return f"{was} refused {_what(event)}: {_holders(event, reader, 'is')} working on it"
+
+
+def _is_in_lock_queue(event: Event) -> bool:
     return isinstance(event, ClaimDenied) and refusals.is_wait(event.worktree, event.task_id)
 
 
