@@ -22,8 +22,8 @@ _MAX_MESSAGES = 5
 _MAX_CHARACTERS = 1000
 _MAX_REPORT_LINES = 50
 _MAX_MESSAGE_TOKENS = 1600
-# For the line that says how many more wait.
-_LAST_LINE_TOKENS = 15
+# For the line that says how many more wait, without its command.
+_LAST_LINE_TOKENS = 10
 
 
 class _Shown(NamedTuple):
@@ -32,21 +32,32 @@ class _Shown(NamedTuple):
 
 
 def fitting(
-    services: Services, told: Notices, agent: str, room: int, is_needless: Callable[[Message], bool]
+    services: Services,
+    told: Notices,
+    agent: str,
+    room: int,
+    is_needless: Callable[[Message], bool],
+    *,
+    is_own: bool = True,
 ) -> list[str]:
     """The lines for ``agent`` that fit into ``room`` tokens, each message once.
 
     Once this hook's answer is delivered, a message that it shows whole counts as read, and so does a needless one.
+    ``is_own``: False if the hook is another's, who reads for its run or its finished subagent.
     """
     mail = services.hub.state.mail
-    # What was sent to everyone goes to the session, not to each of its subagents.
-    waiting = list(mail.box(agent)) if agent_names.SUBAGENT in agent else mail.waiting(agent, services.hub.now())
+    # What was sent to everyone goes to the session once, and not to its subagents or through its run.
+    if is_own and agent_names.SUBAGENT not in agent:
+        waiting = mail.waiting(agent, services.hub.now())
+    else:
+        waiting = list(mail.box(agent))
+    inbox = "synapse-git inbox" if is_own else f"synapse-git inbox --agent {texts.shell(agent)}"
     new = _not_shown(services, told, agent, waiting)
     if not new:
         return []
     useful = [one for one in new if not told.has_told(agent, _withdrawn_key(one)) and not is_needless(one)]
-    shown = [*map(_in_words, useful[:_MAX_MESSAGES])]
-    while shown and tokens.count(*(message.text for message in shown)) > room - _LAST_LINE_TOKENS:
+    shown = [_in_words(message, inbox) for message in useful[:_MAX_MESSAGES]]
+    while shown and tokens.count(*(message.text for message in shown)) > room - _LAST_LINE_TOKENS - tokens.count(inbox):
         shown.pop()
     later = useful[len(shown) :]
     if later and not shown:
@@ -67,7 +78,7 @@ def fitting(
         mark_shown()
     lines = [message.text for message in shown]
     if more := len(later):
-        lines.append(f"{more} more {'messages wait' if more > 1 else 'message waits'} for you: synapse-git inbox")
+        lines.append(f"{more} more {'messages wait' if more > 1 else 'message waits'} for you: {inbox}")
     return lines
 
 
@@ -100,7 +111,7 @@ def _is_report(message: Message) -> bool:
     return (message.sent.client_msg_id or "").startswith(LANDING) and not message.sent.origin
 
 
-def _in_words(message: Message) -> _Shown:
+def _in_words(message: Message, inbox: str) -> _Shown:
     """Another's words stand on lines that begin with ``>``, so they cannot pass for ours or for the person's."""
     sent = message.sent
     if _is_report(message):
@@ -110,7 +121,7 @@ def _in_words(message: Message) -> _Shown:
     else:
         body, is_short = texts.said(sent.body, most=_MAX_CHARACTERS), len(sent.body) <= _MAX_CHARACTERS
     is_whole = is_short and tokens.count(body) <= _MAX_MESSAGE_TOKENS
-    body = tokens.cut(body, _MAX_MESSAGE_TOKENS) + ("" if is_whole else "\nThe whole message: synapse-git inbox")
+    body = tokens.cut(body, _MAX_MESSAGE_TOKENS) + ("" if is_whole else f"\nThe whole message: {inbox}")
     if message.notice and sent.origin:
         hub = texts.said(sent.origin.partition(" ")[0])
         return _Shown(f"synapse-git: Your team's hub {hub} reports:\n> {body}", is_whole)

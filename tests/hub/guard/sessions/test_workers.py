@@ -89,3 +89,15 @@ def test_a_resumed_session_brings_no_older_lines_into_a_run(box, worker, claude)
         resumed.exit()
         assert "guide.txt" not in box.done("synapse-git", "diff", "run-job")
         assert "guide.txt" in worker(env).run("git clean -fdq", check=False).question
+
+
+def test_a_worker_reads_its_runs_mail_whole_and_a_message_to_everyone_once(box, worker):
+    with holding(box, "-t", "job", "src") as env:
+        agent = worker(env)
+        box.done("synapse-git", "send", "main is frozen", agent="ana")
+        box.done("synapse-git", "send", "--to", "run-job", "word " * 300 + "THE END", agent="ana")
+        told = agent.run("true").told
+        assert told.count("main is frozen") == 1
+        assert "THE END" not in told
+        advice = told.partition("The whole message: ")[2].splitlines()[0]
+        assert "THE END" in agent.run(advice).result.out
