@@ -1,6 +1,7 @@
 """`synapse_git.claim`, in programs of their own."""
 
 import re
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +11,7 @@ import pytest
 import synapse_git
 from synapse_git.client import hub_client
 from tests.cli.waiting_claims import until_queued
+from tests.support.waiting import until
 
 DOCS = Path(__file__).parents[3] / "docs"
 LATE_WORKER = """
@@ -74,6 +76,25 @@ def test_the_example_worker_lands_only_claimed_files_on_master(box, repo):
     assert stray.code == 1 and "outside its claim" in stray.err and "stray" in stray.err
     box.done("sh", DOCS / "worker.sh", "job", "echo new >src/new", "src", cwd=eva)
     assert box.done("git", "diff", "--name-only", "master~", "master").split() == ["src/new"]
+
+    box.done("sh", DOCS / "worker.sh", "wider", "synapse-git claim --add stray && touch stray", "src", cwd=eva)
+    assert box.done("git", "diff", "--name-only", "master~", "master").split() == ["stray"]
+
+
+def test_a_second_ctrl_c_ends_the_example_fleet_while_its_tasks_wait(box, repo):
+    box.done("synapse-git", "claim", "src", "docs", agent="ana")
+    line = [sys.executable, DOCS / "fleet.py"]
+    options = {"stderr": subprocess.PIPE, "text": True, "start_new_session": True}
+    with subprocess.Popen(line, cwd=repo, env=box.env, **options) as fleet:
+        try:
+            until(lambda: len(box.synapse("status", "--json").json()["waits"]) == 3, 60)
+            fleet.send_signal(signal.SIGINT)
+            assert any("Ctrl-C again" in said for said in fleet.stderr)
+            fleet.send_signal(signal.SIGINT)
+            assert fleet.wait(30) == -signal.SIGINT
+        finally:
+            fleet.kill()
+    until(lambda: not box.synapse("status", "--json").json()["waits"])
 
 
 def test_first_guesses_work_or_raise_an_error_about_python(box, repo):

@@ -161,3 +161,12 @@ def test_status_explains_a_suspended_run_and_its_waiter(box, repo):
 def test_paths_are_counted_before_any_is_looked_at(place):
     ended = place.synapse("run", "src/*.py", *map(str, range(5000)), "--", "true")
     assert "5001 paths" in ended.err and ended.code != 0
+
+
+def test_status_of_a_task_ignores_a_waiter_of_that_name_in_another_repository(box, repo):
+    line = [PROGRAMS / "synapse-git", "run", "-t", "next", "src", "--", "true"]
+    with running(box, "-t", "job", "src"):
+        waiter = subprocess.Popen(line, cwd=repo, env=box.env, stderr=subprocess.DEVNULL)
+        until(lambda: "has not started" in box.synapse("status", "next").err, 60)
+        assert "nobody holds task next" in box.synapse("status", "next", cwd=box.init("other")).err
+    assert waiter.wait(60) == 0
