@@ -73,7 +73,10 @@ class Succession:
         """The session that had this id before a ``/clear``. None if it still runs elsewhere."""
         same = (one for one in self._sessions.known() if one.first_id == event.session)
         found = next((one for one in same if one.name.startswith(f"{event.harness}-")), None)
-        return found if found and (found == replaced or found.is_over()) else None
+        if found is None:
+            return None
+        runs_elsewhere = found != replaced and not found.is_over()
+        return None if runs_elsewhere else found
 
     def leave_other_chats(self, event: AgentEvent, pid: int) -> None:
         """The person has switched to another chat in the same terminal, so the idle ones there count as ended.

@@ -374,7 +374,7 @@ def test_a_used_worktree_is_not_removed(box: Box, repo: Path) -> None:
         assert "src/a.py" in agent.dry_run(command).reason
     assert other.run("git commit -qm done src/a.py").ok
     for command in removals:
-        assert "is at work in" in agent.dry_run(command).reason
+        assert "is using the worktree" in agent.dry_run(command).reason
     assert other.end_session().text == FREE
     for command in removals:
         assert agent.dry_run(command).reason == FREE
