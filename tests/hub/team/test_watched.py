@@ -67,3 +67,23 @@ def test_a_holder_on_another_machine_gets_no_path_of_this_one(team):
     until(has_heard_both)
     assert "on another machine" in str(heard)
     assert str(owner.repo) not in str(heard) and "recover" not in str(heard)
+
+
+def test_a_members_agent_is_told_once_that_it_has_changed_a_colleagues_file(team):
+    owner, member = team
+    owner.done("synapse-git", "claim", "src/b.py", "-t", "parser", agent="dora")
+    until(lambda: "parser" in member.synapse("status", "--all-hosts").out)
+    member.done("synapse-git", "agents", "install", "claude")
+    agent = SimulatedAgent.started(member)
+    agent.run_script("echo changed >>src/b.py")
+    until(lambda: "changed src/b.py" in owner.synapse("inbox", agent="dora").out)
+    # Mail keeps its order, so a notice from the owner would arrive before this.
+    owner.done("synapse-git", "send", "--to", f"{member.name}/{agent.name}", "the last word", agent="dora")
+    heard = [agent.heard()]
+
+    def has_heard_all():
+        heard.append(agent.heard_by_next_call())
+        return "the last word" in "".join(heard)
+
+    until(has_heard_all)
+    assert "".join(heard).count("you changed src/b.py") == 1
