@@ -3,6 +3,7 @@
 import pytest
 
 from synapse_git.repo import guard_settings
+from tests.simulated_agent.agent import SimulatedAgent
 
 GRANTS = ("run src -- true", "claim src --json", "claim docs --for-edit")
 
@@ -59,3 +60,5 @@ def test_status_says_that_codex_has_not_trusted_the_hooks(box, repo):
     assert "trusted" not in box.synapse("status").out
     box.done("synapse-git", "agents", "install", "codex", "--user")
     assert "has not trusted our hooks" in box.synapse("status").out
+    SimulatedAgent.started(box, program="codex")  # an option of Codex runs hooks without that trust
+    assert "trusted" not in box.synapse("status").out

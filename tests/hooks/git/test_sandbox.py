@@ -107,6 +107,11 @@ def test_in_a_team_codex_claims_but_sends_no_text(codex):
     assert "secret" not in box.done("synapse-git", "log", "--json")
 
 
+@needs_namespaces
+def test_doctor_in_codexs_sandbox_says_why_it_makes_no_test_commit(codex):
+    assert "the test commit cannot run in this sandbox" in _in_codex(codex.box, codex, "synapse-git doctor").text
+
+
 def _relay(box, target, body=b"", headers=()):
     """Send a request as any process in the sandbox could."""
     with hub_client.RelayedLine(f"{box.cwd}/.git/synapse/request-", str(box.state), time.monotonic() + 10) as line:
