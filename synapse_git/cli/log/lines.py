@@ -101,6 +101,8 @@ def wait(denial: Event, reader: Reader, *, is_over: bool) -> str:
     verb = "wait" if event["agent"] == "you" else "waits"
     if is_over:
         verb = "waited"
+    if event["reason"] == "LEASE_LIVE":
+        return f"{event['agent']} {verb} for {texts.task(event['task_id'])}, held by {event['holders'][0]['owner']}"
     return f"{event['agent']} {verb} for {_changed(event)}{_owners(event)}"
 
 

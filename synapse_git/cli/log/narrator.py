@@ -45,11 +45,11 @@ class Narrator:
     """Takes events in their order. ``amends``: the lines are not printed yet, so later events may change them.
 
     ``verbose``: also tell of the claims that edits take, and of what checks each worktree.
-    ``waiting``: the agent and task of each claim that waits now.
+    ``waiting``: the agent, task and holder of each claim that waits now.
     """
 
     def __init__(
-        self, reader: Reader, *, amends: bool, verbose: bool = False, waiting: Collection[tuple[str, str]] = ()
+        self, reader: Reader, *, amends: bool, verbose: bool = False, waiting: Collection[tuple[str, str, str]] = ()
     ) -> None:
         self._waiting = waiting
         self._verbose = verbose
@@ -95,7 +95,8 @@ class Narrator:
     def _denied(self, event: Event, line: Line) -> Line | None:
         """Tell of a refused claim. The journal has such an event at the start of each wait, too."""
         if event.get("waits") and not refusals.is_wait(event["worktree"], event["task_id"]):
-            is_over = self.amends and (event["agent"], event["task_id"]) not in self._waiting
+            waits = {(event["agent"], event["task_id"], holder["owner"]) for holder in event["holders"]}
+            is_over = self.amends and waits.isdisjoint(self._waiting)
             line.text = lines.wait(event, self._reader, is_over=is_over)
         return self._refused(event, line)
 

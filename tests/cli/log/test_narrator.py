@@ -49,6 +49,13 @@ def test_a_wait_is_no_refusal_whether_it_is_followed_live_or_read_later():
     assert told(denial | {"waits": True}) == ["ben waited for a, held by claude-1"]
 
 
+def test_a_wait_for_a_task_names_it_and_is_over_once_the_agent_waits_for_somebody_else():
+    wait = {"kind": "claim_denial", "task_id": "t", "worktree": "", "reason": "LEASE_LIVE", "waits": True}
+    for holder, verb in (("claude-1", "waits"), ("cleo", "waited")):
+        narrator = Narrator(Reader(PERSON), amends=True, waiting=[("ben", "t", holder)])
+        assert narrator.tell(refused(0, "ben") | wait).text == f"ben {verb} for task t, held by claude-1"
+
+
 def test_taking_an_automatic_claim_away_is_told():
     taken = released(1, "claude-1", "auto:1", by=PERSON, forced=True, reason_text="stuck")
     assert told(granted(0, "claude-1", "auto:1", "a"), taken) == ['you took a away from claude-1: "stuck"']
