@@ -84,6 +84,13 @@ class KnownActors:
         ran_beside = earlier is not None and later.key in earlier.beside
         return self.ended_before(name, later.began) and not ran_beside
 
+    def running_pass_after(self, earlier: Actor) -> Actor | None:
+        """Find the open session that continues the loop of an ended one."""
+        for actor in list(self._records.values()):
+            if actor.has_loop_of(earlier) and not actor.is_over() and self.has_preceded(earlier.name, actor):
+                return actor
+        return None
+
     def is_awaited(self, actor: Actor) -> bool:
         """Is the foreground call that has started it still open?"""
         calls = running_calls.of(self._env, actor.starter) if actor.starter else ()

@@ -13,6 +13,7 @@ from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import approved_undos
 from synapse_git.changes.undo import undoing as undo
+from synapse_git.changes.undo.held_lines import Targets
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.undo_key import reasons, redoing, standing_undos
 from synapse_git.changes.undo_key.redo_request import Redone, RedoRequest
@@ -33,6 +34,7 @@ class Undoing(NamedTuple):
     ``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
     ``check_claims``: raises `Rejected` unless the agent may edit those files.
     ``check_removal``: the same, unless its command may remove the person's lines from them.
+    ``check_passed``: the same, unless the planned writes spare what has passed to other agents.
     ``after_redo``: is told of the changes that a redo has recorded.
     """
 
@@ -41,6 +43,7 @@ class Undoing(NamedTuple):
     after: Callable[[Checkout, Request, Outcome, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
     check_removal: Callable[[str, Checkout, str, Sequence[str]], None]
+    check_passed: Callable[[Checkout, Request, Work, Targets], None]
     after_redo: Callable[[Checkout, Sequence[Change]], None]
 
     def undo(
@@ -66,7 +69,15 @@ class Undoing(NamedTuple):
             with self._recording(here, "undo") as (recorder, cause_of):
                 if check:
                     check(Work.of(recorder))
-                outcome = undo.undo(recorder, request, cause_of, require_yes, accepts, before_writing=before_writing)
+                outcome = undo.undo(
+                    recorder,
+                    request,
+                    cause_of,
+                    require_yes,
+                    accepts,
+                    check_targets=partial(self.check_passed, here, request),
+                    before_writing=before_writing,
+                )
             if outcome.done:
                 _log_undo(recorder.store, request, outcome)
             self.after(here, request, outcome, began)
@@ -83,8 +94,11 @@ class Undoing(NamedTuple):
             if request.actor and not request.dry_run:
                 self.check_claims(request.actor, here, standing.paths)
             require_yes = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
+            check_targets = partial(self.check_passed, here, Request(standing.writer, request.actor))
             with self._recording(here, "redo") as (recorder, cause_of):
-                redone, changes = redoing.redo(recorder, request, cause_of, require_yes, before_writing=before_writing)
+                redone, changes = redoing.redo(
+                    recorder, request, cause_of, require_yes, check_targets=check_targets, before_writing=before_writing
+                )
             if changes:
                 action, part = activity.Action.RECOVERY, _turns_in_words(standing.turns)
                 activity.record(recorder.store, action, request.actor, redone.paths, writer=standing.writer, part=part)

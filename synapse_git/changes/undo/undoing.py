@@ -11,6 +11,7 @@ from synapse_git.changes.undo import planning
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.decide import ignored_files
+from synapse_git.changes.undo.held_lines import CheckTargets
 from synapse_git.changes.undo.request import (
     MAY_HAVE_CHANGED,
     Left,
@@ -35,6 +36,7 @@ def undo(
     require_yes: RequireYes | None = None,
     accepts: Callable[[Outcome], bool] | None = None,
     *,
+    check_targets: CheckTargets = lambda *_: None,
     before_writing: Callable[[], None] = lambda: None,
 ) -> Outcome:
     """Plan an undo and write it.
@@ -59,6 +61,7 @@ def undo(
         if obstacles and not request.force:
             preview = Preview([], b"") if request.dry_run else None
             return outcome._replace(left=_sorted(obstacles), ignored=(), preview=preview, refused=True)
+        check_targets(work, {write.step.path: write.step.target for write in prepared.writes})
         outcome = outcome._replace(
             left=_sorted([*obstacles, *plan.left]),
             unchecked=unchecked.paths(plan.cuts),

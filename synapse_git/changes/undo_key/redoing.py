@@ -10,6 +10,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo.check import others_lines
+from synapse_git.changes.undo.held_lines import CheckTargets
 from synapse_git.changes.undo.model.steps import Step
 from synapse_git.changes.undo.request import MAY_HAVE_CHANGED, Request
 from synapse_git.changes.undo.undoing import RequireYes
@@ -46,6 +47,7 @@ def redo(
     cause_of: CauseOf,
     require_yes: RequireYes | None = None,
     *,
+    check_targets: CheckTargets = lambda *_: None,
     before_writing: Callable[[], None] = lambda: None,
 ) -> tuple[Redone, list[Change]]:
     """Reverse one undo. Returns the answer, and what was recorded. Nobody else may use ``recorder`` meanwhile.
@@ -60,6 +62,7 @@ def redo(
     writes, blocked = _plan(work, undo, later)
     if blocked:
         return Redone(blocked=blocked, first=_first_to_reverse(work, undo, later, blocked)), []
+    check_targets(work, {write.version.path: write.target for write in writes})
     paths = sorted(write.version.path for write in writes)
     if request.dry_run:
         return Redone(paths, patch=_patch(work, writes)), []

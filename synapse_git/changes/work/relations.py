@@ -107,7 +107,7 @@ class Viewpoint:
         """Follow the stored mark. Without one that counts, the writer's candidates have the line."""
         key = writer.passed_to
         if not key:
-            return writer.agents
+            return self._running_pass(writer) or writer.agents
         if key == self._me.parent:
             # A script's agents must see each other's work alike, whether the person or an agent has started it.
             for other in filter(None, map(self._actors.get, (*writer.agents, *writer.awaited_by))):
@@ -115,6 +115,16 @@ class Viewpoint:
                     return (other.name,)
         name = key if key in self._named else self._actors.name_of(key)
         return (name,) if name else writer.agents
+
+    def _running_pass(self, writer: Writer) -> tuple[str, ...]:
+        """To an agent outside a loop, the lines of its ended passes belong to the pass that runs now."""
+        if not self._agent or len(writer.agents) != 1 or writer.is_doubtful or writer.how == "git":
+            return ()
+        earlier = self._actors.get(writer.agents[0])
+        if earlier is None or not earlier.request or self._me.has_loop_of(earlier):
+            return ()
+        later = self._actors.running_pass_after(earlier)
+        return (later.name,) if later else ()
 
     def _named_run(self, writer: Writer, holders: Iterable[str]) -> str:
         """Find the named run in which the change was made. A session may have been resumed in several."""

@@ -4,7 +4,6 @@ import re
 
 import pytest
 
-from synapse_git.client.hook_protocol import ATTENDED
 from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.releases import Installation
@@ -227,30 +226,3 @@ def test_a_predecessor_that_gets_its_lines_back_is_not_told_to_stop(box, first, 
     first.run("synapse-git commit -m basket")
     assert "Do not go on" not in first.heard()
     assert uncommitted(box) == []
-
-
-def test_an_undo_of_an_ended_giver_spares_the_successor_that_is_still_live(box, first, claude):
-    ended, live = claude("ended"), claude("live")
-    for successor in (ended, live):
-        successor.event("UserPromptSubmit", prompt="take a task")
-    first.run(f"synapse-git claim notes.txt -t notes && synapse-git handoff {ended.name} -t notes")
-    first.run(f"synapse-git handoff {live.name} -t basket")
-    ended.write("notes.txt", "outside of the claim\nand more\n")
-    first.exit()
-    ended.exit()
-    refused = claude("later").run(f"synapse-git undo {first.name}", check=False)
-    assert uncommitted(box) == ["notes.txt", "src/basket.txt"]
-    assert f"in src/basket.txt have passed to {live.name}" in refused.text
-
-
-def test_a_yes_to_undoing_an_idle_giver_does_not_cover_what_it_has_handed_on(box, first, claude):
-    live, other = claude("live"), SimulatedAgent.started(box, route=routes.OwnProcess, env={ATTENDED: "1"})
-    live.event("UserPromptSubmit", prompt="take a task")
-    first.run(f"synapse-git handoff {live.name} -t basket")
-    first.event("Stop")
-    other.event("UserPromptSubmit", prompt="throw the first one's work away")
-    refused = other.run(f"synapse-git undo {first.name}", yes=True, check=False)
-    assert uncommitted(box) == ["notes.txt", "src/basket.txt"]
-    assert f"in src/basket.txt have passed to {live.name}" in refused.text
-    other.run(f"synapse-git undo {first.name} -- notes.txt", yes=True)
-    assert uncommitted(box) == ["src/basket.txt"]

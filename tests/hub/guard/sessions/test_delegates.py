@@ -70,19 +70,3 @@ def test_a_delegate_that_outlives_the_call_is_a_neighbour(box, starter):
         delegate.write("own.txt")
     assert delegate.edit("src/basket.txt", "a debug line\n", "", check=False).refusal
     assert starter.dry_run("rm own.txt").refusal
-
-
-def test_a_later_session_cannot_undo_a_delegates_lines_that_a_live_successor_has(box, repo, claude):
-    starter = claude("starter")
-    starter.event("UserPromptSubmit", prompt="have the rates added")
-    with starter.calling("Bash", command="claude -p mend"):
-        delegate = start_delegate(box, starter)
-        delegate.write("src/rates.txt")
-        delegate.exit()
-    starter.exit()
-    heir = claude("heir")
-    heir.event("UserPromptSubmit", prompt="finish it")
-    heir.run(f"synapse-git adopt {starter.name} --take-over")
-    refused = claude("later").run(f"synapse-git undo {starter.name} --last", check=False)
-    assert (repo / "src/rates.txt").exists()
-    assert f"have passed to {heir.name}" in refused.text

@@ -6,11 +6,12 @@ The commands check that the yes covers what they take, so a form that is not rec
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import consent
 from synapse_git.agents.consent import Degree
 from synapse_git.base import repo_paths, texts
+from synapse_git.changes.undo.request import Request
 from synapse_git.changes.work import moves
 from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.history.lines.writers import YOU
@@ -60,7 +61,7 @@ class _NamedWork:
         self._files = list(filter(None, map(self._work.file, paths)))
 
     def check_undo(self, writer: str, approval: ApprovalBeforeCall) -> None:
-        if paths := self._paths_of(writer):
+        if paths := sorted({*self._paths_of(writer), *self._received_from(writer)}):
             self._refuse_if_claimed(paths)
             approval.waiver.waive([writer], Touch(Degree.DISCARD, "undo", self._here.root, paths, names_holder=True))
 
@@ -88,6 +89,15 @@ class _NamedWork:
 
     def _paths_of(self, writer: str) -> list[str]:
         return [file.path for file in self._files if any(map(by(writer), file.owners))]
+
+    def _received_from(self, writer: str) -> Iterator[str]:
+        """The files with lines that ``writer`` has passed to the caller. An undo of the writer takes those too."""
+        agent = self._scene.agent
+        view, recorded = self._scene.sessions.handed(agent), self._scene.unfinished(self._here)
+        for file in self._files:
+            owners = filter(Request(writer).selects, recorded[file.path].ownership.owners)
+            if agent in map(view.successor, owners):
+                yield file.path
 
     def _is_joined(self, partner: str, paths: Sequence[str]) -> bool:
         """Where one has rewritten the other's lines, either commits both without a question."""

@@ -1,0 +1,160 @@
+"""An agent's undo or redo leaves the lines that have passed to another live agent."""
+
+import re
+
+import pytest
+
+from synapse_git.client.hook_protocol import ATTENDED
+from tests.simulated_agent import routes
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.open_runs import holding
+
+BASKET = "src/basket.txt"
+
+
+@pytest.fixture
+def start(box, repo, claude):
+    def prompted(env=None):
+        agent = SimulatedAgent.started(box, route=routes.OwnProcess, batches=False, env=env or {ATTENDED: "1"})
+        agent.event("UserPromptSubmit", prompt="add a basket")
+        return agent
+
+    return prompted
+
+
+@pytest.fixture
+def giver(start):
+    agent = start()
+    agent.run("synapse-git claim src -t basket")
+    agent.write(BASKET, "the basket\nhas two handles\n")
+    agent.write("notes.txt", "outside of the task\n")
+    return agent
+
+
+@pytest.fixture
+def successor(start, giver):
+    agent = start()
+    giver.run(f"synapse-git handoff {agent.name} -t basket")
+    return agent
+
+
+def uncommitted(box):
+    return box.done("git", "status", "--porcelain", "-uall").split()[1::2]
+
+
+def assert_refused(agent, words, holder):
+    before = uncommitted(agent.box)
+    refused = agent.run(f"synapse-git {words}", yes=True, check=False)
+    assert uncommitted(agent.box) == before
+    assert not refused.ok
+    assert holder in refused.result.err
+    assert "NOT_OWNER" in refused.result.err
+
+
+def test_a_later_session_meets_the_live_one_of_two_successors_also_after_a_rename(box, start, giver):
+    ended, live = start(), start()
+    giver.run(f"synapse-git claim notes.txt -t notes && synapse-git handoff {ended.name} -t notes")
+    giver.run(f"synapse-git handoff {live.name} -t basket")
+    ended.write("more.txt")
+    giver.exit()
+    ended.exit()
+    later = start()
+    assert_refused(later, f"undo {giver.name}", live.name)
+    live.run(f"mv {BASKET} src/cart.txt")
+    assert_refused(later, f"undo {giver.name} 1 -- {BASKET}", live.name)
+    later.run(f"synapse-git undo {giver.name} -- notes.txt")
+    assert uncommitted(box) == ["more.txt", "src/cart.txt"]
+
+
+def test_a_yes_about_an_idle_giver_covers_only_what_the_question_names(box, start, giver, successor):
+    giver.event("Stop")
+    giver.play_turn("one more", ["echo later >later.txt"])
+    other = start()
+    assert_refused(other, f"undo {giver.name}", successor.name)
+    other.run(f"synapse-git undo {giver.name} 2", yes=True)
+    assert uncommitted(box) == ["notes.txt", BASKET]
+    assert BASKET in successor.run(f"synapse-git undo {giver.name}", yes=True).question
+    assert uncommitted(box) == []
+
+
+def test_the_giver_undoes_only_what_it_has_written_since(repo, giver, successor):
+    successor.run("synapse-git release basket")
+    giver.event("Stop")
+    giver.play_turn("one more", [f"printf '\\nthe basket\\nand a lid\\n' >>{BASKET}"])
+    giver.event("UserPromptSubmit", prompt="take both back")
+    giver.run("synapse-git undo 2")
+    assert_refused(giver, "undo 1", successor.name)
+    assert (repo / BASKET).read_text() == "the basket\nhas two handles\n"
+
+
+@pytest.mark.parametrize("edit", ["/second/d", "s/first entry/&\\\nan inserted entry/"], ids=["removal", "addition"])
+def test_a_passed_change_counts_in_a_file_that_keeps_other_changes(box, start, edit):
+    file = box.write("list.txt", "first entry\nsecond entry\n\nthird entry\n\n")
+    box.done("sh", "-c", "git add list.txt && git commit -qm list")
+    giver, successor = start(), start()
+    giver.run(f"sed -i.bak '{edit}' list.txt && rm list.txt.bak")
+    giver.run(f"synapse-git handoff {successor.name}")
+    successor.append("list.txt", "last entry")
+    before = file.read_text()
+    assert_refused(giver, f"undo {giver.name}", successor.name)
+    assert file.read_text() == before
+
+
+def test_a_redo_does_not_remove_again_what_has_passed_since(start, giver):
+    giver.event("Stop")
+    giver.play_turn("remove it", [f"rm {BASKET}"])
+    giver.event("UserPromptSubmit", prompt="bring it back")
+    redo = re.search(r"redo \w+", giver.run("synapse-git undo 2").text)[0]
+    successor = start()
+    giver.run(f"synapse-git handoff {successor.name} -t basket")
+    successor.run("synapse-git release basket")
+    assert_refused(giver, redo, successor.name)
+
+
+def test_a_delegates_lines_count_as_its_starters(box, start):
+    starter = start()
+    with starter.calling("Bash", command="claude -p mend"):
+        delegate = SimulatedAgent.started(box, route=starter.route.below, batches=False)
+        delegate.event("UserPromptSubmit", prompt="mend the basket")
+        delegate.write(BASKET)
+        delegate.exit()
+    starter.exit()
+    heir = start()
+    heir.run(f"synapse-git adopt {starter.name} --take-over")
+    assert_refused(start(), f"undo {starter.name} --last", heir.name)
+
+
+def test_a_successor_without_hooks_has_the_lines_while_it_holds_the_file(box, start, giver):
+    giver.run("synapse-git handoff bob -t basket")
+    giver.exit()
+    later = start()
+    assert_refused(later, f"undo {giver.name}", "bob")
+    box.done("synapse-git", "release", "basket", agent="bob")
+    later.run(f"synapse-git undo {giver.name}")
+    assert uncommitted(box) == []
+
+
+def test_an_earlier_try_is_its_runs_which_is_not_idle(box, start):
+    with holding(box, "-t", "job", "src") as env:
+        first = start(env)
+        first.write(BASKET)
+        first.exit()
+        retry, stranger = start(env), start()
+        assert_refused(stranger, f"undo {first.name}", "run-job")
+        refusal = stranger.dry_run(f"rm {BASKET}").refusal
+        assert "Wait for that command" in refusal and "is idle" not in refusal
+        retry.run(f"synapse-git undo {first.name}")
+    assert uncommitted(box) == []
+
+
+def test_an_earlier_pass_of_a_loop_is_the_running_ones(box, start):
+    first = start({ATTENDED: "0"})
+    first.write(BASKET)
+    first.exit()
+    running, stranger = start({ATTENDED: "0"}), start()
+    assert_refused(stranger, f"undo {first.name}", running.name)
+    assert_refused(stranger, f"commit -m basket --of {first.name}", running.name)
+    assert stranger.dry_run(f"rm {BASKET}").refusal
+    running.exit()
+    stranger.run(f"synapse-git commit -m basket --of {first.name}")
+    assert uncommitted(box) == []
