@@ -135,7 +135,7 @@ class LeaseExpired(TaskEvent, frozen=True, tag="lease_expired"):
 
 
 class ClaimDenied(Evidence, frozen=True, tag="claim_denial"):
-    """A claim was refused. ``waits``: its agent goes on to wait for the holders."""
+    """A claim was refused. ``waits``: its agent has asked to wait for the holders."""
 
     task_id: str
     reason: str

@@ -182,6 +182,7 @@ def test_two_who_wait_for_each_other_are_told(held: Box) -> None:
     assert refused.code == 1 and "WAIT_CYCLE" in refused.err and stopwatch.elapsed_s() < 10
     process.kill()
     process.communicate()
+    assert "ana was refused docs (WAIT_CYCLE)" in held.synapse("log").out
 
 
 def test_check_records_nothing(held: Box) -> None:
