@@ -19,6 +19,7 @@ from synapse_git.cli.common import output, patterns
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
+from synapse_git.cli.review import recover_rights
 from synapse_git.cli.review.recover_listing import document_of, list_lost, list_versions, versions_at, whence
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.moments import moment
@@ -132,7 +133,7 @@ def _archive(opened: Opened) -> Archive:
 def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, loss: LossId | None, way: Way) -> None:
     progress = partial(_show_progress, context)
     outcomes, problems, places = list[Outcome](), list[str](), list[Opened]()
-    with OpenHistories(context) as histories:
+    with OpenHistories(context, partial(recover_rights.check_deletion, context)) as histories:
         for given in paths:
             try:
                 opened = histories.at(given)

@@ -10,7 +10,7 @@ from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.history.recovery.loss_ids import LossId
-from synapse_git.history.recovery.recover import Announce, Archive
+from synapse_git.history.recovery.recover import Announce, Archive, CheckDeletion
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 
@@ -21,8 +21,15 @@ class ReadableArchive(Archive):
     A version can come back in another worktree than it was in, so both places are checked.
     """
 
-    def __init__(self, store: Store, common_dir: str, access: ReadAccess, announce: Announce | None) -> None:
-        super().__init__(store, common_dir, announce)
+    def __init__(
+        self,
+        store: Store,
+        common_dir: str,
+        access: ReadAccess,
+        announce: Announce | None,
+        check_deletion: CheckDeletion | None,
+    ) -> None:
+        super().__init__(store, common_dir, announce, check_deletion)
         self._access = access
 
     def lost(

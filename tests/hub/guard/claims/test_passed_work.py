@@ -100,7 +100,7 @@ def test_a_passed_change_counts_in_a_file_that_keeps_other_changes(box, start, e
     assert file.read_text() == before
 
 
-def test_a_redo_does_not_remove_again_what_has_passed_since(start, giver):
+def test_neither_redo_nor_recover_deletes_again_what_has_passed_since(box, start, giver):
     giver.event("Stop")
     giver.play_turn("remove it", [f"rm {BASKET}"])
     giver.event("UserPromptSubmit", prompt="bring it back")
@@ -109,6 +109,10 @@ def test_a_redo_does_not_remove_again_what_has_passed_since(start, giver):
     giver.run(f"synapse-git handoff {successor.name} -t basket")
     successor.run("synapse-git release basket")
     assert_refused(giver, redo, successor.name)
+    assert f"has passed to {successor.name}" in giver.run(f"synapse-git recover {BASKET}", check=False).result.err
+    assert BASKET in uncommitted(box)
+    box.done("synapse-git", "recover", BASKET)
+    assert BASKET not in uncommitted(box)
 
 
 def test_a_delegates_lines_count_as_its_starters(box, start):
