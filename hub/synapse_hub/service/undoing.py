@@ -34,7 +34,7 @@ class Undoing(NamedTuple):
     ``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
     ``check_claims``: raises `Rejected` unless the agent may edit those files.
     ``check_removal``: the same, unless its command may remove the person's lines from them.
-    ``check_passed``: the same, unless the planned writes spare what has passed to other agents.
+    ``check_undo``, ``check_redo``: the same, unless the planned writes spare what has passed to other agents.
     ``after_redo``: is told of the changes that a redo has recorded.
     """
 
@@ -43,7 +43,8 @@ class Undoing(NamedTuple):
     after: Callable[[Checkout, Request, Outcome, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
     check_removal: Callable[[str, Checkout, str, Sequence[str]], None]
-    check_passed: Callable[[Checkout, Request, Work, Targets], None]
+    check_undo: Callable[[Checkout, Request, Work, Targets], None]
+    check_redo: Callable[[Checkout, Request, Work, Targets], None]
     after_redo: Callable[[Checkout, Sequence[Change]], None]
 
     def undo(
@@ -75,7 +76,7 @@ class Undoing(NamedTuple):
                     cause_of,
                     require_yes,
                     accepts,
-                    check_targets=partial(self.check_passed, here, request),
+                    check_targets=partial(self.check_undo, here, request),
                     before_writing=before_writing,
                 )
             if outcome.done:
@@ -94,7 +95,7 @@ class Undoing(NamedTuple):
             if request.actor and not request.dry_run:
                 self.check_claims(request.actor, here, standing.paths)
             require_yes = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
-            check_targets = partial(self.check_passed, here, Request(standing.writer, request.actor))
+            check_targets = partial(self.check_redo, here, Request(standing.writer, request.actor))
             with self._recording(here, "redo") as (recorder, cause_of):
                 redone, changes = redoing.redo(
                     recorder, request, cause_of, require_yes, check_targets=check_targets, before_writing=before_writing

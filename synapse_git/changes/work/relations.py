@@ -104,10 +104,22 @@ class Viewpoint:
         return frozenset(owners)
 
     def _holders(self, writer: Writer) -> tuple[str, ...]:
+        """To an agent outside a loop, the lines of its ended passes belong to the pass that runs now."""
+        marked = self._marked_holders(writer)
+        if not self._agent or len(marked) != 1 or writer.is_doubtful or writer.how == "git":
+            return marked
+        earlier = self._actors.get(marked[0])
+        # A worker's lines stay with its run, although other runs may use the same prompt.
+        if earlier is None or not earlier.request or earlier.holder or self._me.has_loop_of(earlier):
+            return marked
+        running = self._actors.running_pass_after(earlier)
+        return (running.name,) if running else marked
+
+    def _marked_holders(self, writer: Writer) -> tuple[str, ...]:
         """Follow the stored mark. Without one that counts, the writer's candidates have the line."""
         key = writer.passed_to
         if not key:
-            return self._running_pass(writer) or writer.agents
+            return writer.agents
         if key == self._me.parent:
             # A script's agents must see each other's work alike, whether the person or an agent has started it.
             for other in filter(None, map(self._actors.get, (*writer.agents, *writer.awaited_by))):
@@ -115,16 +127,6 @@ class Viewpoint:
                     return (other.name,)
         name = key if key in self._named else self._actors.name_of(key)
         return (name,) if name else writer.agents
-
-    def _running_pass(self, writer: Writer) -> tuple[str, ...]:
-        """To an agent outside a loop, the lines of its ended passes belong to the pass that runs now."""
-        if not self._agent or len(writer.agents) != 1 or writer.is_doubtful or writer.how == "git":
-            return ()
-        earlier = self._actors.get(writer.agents[0])
-        if earlier is None or not earlier.request or self._me.has_loop_of(earlier):
-            return ()
-        later = self._actors.running_pass_after(earlier)
-        return (later.name,) if later else ()
 
     def _named_run(self, writer: Writer, holders: Iterable[str]) -> str:
         """Find the named run in which the change was made. A session may have been resumed in several."""

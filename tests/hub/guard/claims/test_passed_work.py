@@ -14,9 +14,9 @@ BASKET = "src/basket.txt"
 
 @pytest.fixture
 def start(box, repo, claude):
-    def prompted(env=None):
+    def prompted(env=None, prompt="add a basket"):
         agent = SimulatedAgent.started(box, route=routes.OwnProcess, batches=False, env=env or {ATTENDED: "1"})
-        agent.event("UserPromptSubmit", prompt="add a basket")
+        agent.event("UserPromptSubmit", prompt=prompt)
         return agent
 
     return prompted
@@ -87,7 +87,7 @@ def test_the_giver_undoes_only_what_it_has_written_since(repo, giver, successor)
     assert (repo / BASKET).read_text() == "the basket\nhas two handles\n"
 
 
-@pytest.mark.parametrize("edit", ["/second/d", "s/first entry/&\\\nan inserted entry/"], ids=["removal", "addition"])
+@pytest.mark.parametrize("edit", ["/second/d", "1{h;d;};2G"], ids=["removal", "swap"])
 def test_a_passed_change_counts_in_a_file_that_keeps_other_changes(box, start, edit):
     file = box.write("list.txt", "first entry\nsecond entry\n\nthird entry\n\n")
     box.done("sh", "-c", "git add list.txt && git commit -qm list")
@@ -98,6 +98,17 @@ def test_a_passed_change_counts_in_a_file_that_keeps_other_changes(box, start, e
     before = file.read_text()
     assert_refused(giver, f"undo {giver.name}", successor.name)
     assert file.read_text() == before
+
+
+def test_a_third_agent_undoes_and_redoes_its_own_edit_of_a_passed_line(repo, start, successor):
+    successor.run("synapse-git release basket")
+    successor.event("Stop")
+    third = start()
+    third.edit(BASKET, "two handles", "two handles and a lid")
+    third.run("synapse-git undo 1")
+    assert "lid" not in (repo / BASKET).read_text()
+    third.run("synapse-git redo")
+    assert "lid" in (repo / BASKET).read_text()
 
 
 def test_neither_redo_nor_recover_deletes_again_what_has_passed_since(box, start, giver):
@@ -148,6 +159,16 @@ def test_an_earlier_try_is_its_runs_which_is_not_idle(box, start):
         refusal = stranger.dry_run(f"rm {BASKET}").refusal
         assert "Wait for that command" in refusal and "is idle" not in refusal
         retry.run(f"synapse-git undo {first.name}")
+    assert uncommitted(box) == []
+
+
+def test_another_run_with_the_same_prompt_does_not_get_a_workers_lines(box, start):
+    with holding(box, "-t", "one", "src") as one, holding(box, "-t", "two", "docs") as two:
+        first = start(one | {ATTENDED: "0"})
+        first.write(BASKET)
+        first.exit()
+        start(two | {ATTENDED: "0"})
+        start(one | {ATTENDED: "0"}, "review it").run("synapse-git commit -m basket")
     assert uncommitted(box) == []
 
 
