@@ -40,7 +40,7 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
             added.add(text)
         elif line.added_by:
             gone[text] -= 1
-    return any(gone[text] > 0 for text in added) or any(back[text] > 0 for text in removed)
+    return not (added.isdisjoint(gone.elements()) and removed.isdisjoint(back.elements()))
 
 
 def _touched_up_by_others(lines: Iterable[Line], remaining: Collection[bytes], writers: set[Writer]) -> Iterator[bytes]:

@@ -16,7 +16,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.history import opening, sandboxed_recovery
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recovery.readable_archive import ReadableArchive
-from synapse_git.history.recovery.recover import Archive, CheckDeletion
+from synapse_git.history.recovery.recover import Archive, CheckWrite
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
@@ -38,9 +38,9 @@ class Opened(NamedTuple):
 class OpenHistories(ExitStack):
     """The histories that one command uses. Each is opened and brought up to date once."""
 
-    def __init__(self, context: Context, check_deletion: CheckDeletion | None = None) -> None:
+    def __init__(self, context: Context, check_write: CheckWrite | None = None) -> None:
         super().__init__()
-        self._check_deletion = check_deletion
+        self._check_write = check_write
         self._context = context
         # By the root of the worktree that was asked about: its archive, and whether a hub records it.
         self._open: dict[str, tuple[Archive, bool]] = {}
@@ -57,7 +57,7 @@ class OpenHistories(ExitStack):
             access = ReadAccess(self._context.env, common_dir)
             announce = None if store.writable else partial(self._announce_to_hub, root)
             self.enter_context(closing(store))
-            archive: Archive = ReadableArchive(store, common_dir, access, announce, self._check_deletion)
+            archive: Archive = ReadableArchive(store, common_dir, access, announce, self._check_write)
             self._open[root] = archive, opening.bring_up_to_date(self._context, archive, root, output.message)
         archive, recording = self._open[root]
         # A worktree inside this one may be gone.

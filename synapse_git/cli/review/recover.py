@@ -133,7 +133,7 @@ def _archive(opened: Opened) -> Archive:
 def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, loss: LossId | None, way: Way) -> None:
     progress = partial(_show_progress, context)
     outcomes, problems, places = list[Outcome](), list[str](), list[Opened]()
-    with OpenHistories(context, partial(recover_rights.check_deletion, context)) as histories:
+    with OpenHistories(context, partial(recover_rights.check_write, context)) as histories:
         for given in paths:
             try:
                 opened = histories.at(given)

@@ -10,7 +10,7 @@ from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.read_access import ReadAccess
 from synapse_git.history.recovery.loss_ids import LossId
-from synapse_git.history.recovery.recover import Announce, Archive, CheckDeletion
+from synapse_git.history.recovery.recover import Announce, Archive, CheckWrite
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 
@@ -27,9 +27,9 @@ class ReadableArchive(Archive):
         common_dir: str,
         access: ReadAccess,
         announce: Announce | None,
-        check_deletion: CheckDeletion | None,
+        check_write: CheckWrite | None,
     ) -> None:
-        super().__init__(store, common_dir, announce, check_deletion)
+        super().__init__(store, common_dir, announce, check_write)
         self._access = access
 
     def lost(

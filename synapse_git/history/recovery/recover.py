@@ -36,7 +36,7 @@ _OVERWRITTEN = "the lost lines were overwritten with other content"
 _CHANGED_SINCE = "it has changed since, and the two cannot be merged"
 _HAS_LATER_LOG = "the log beside this database has later changes"
 
-CheckDeletion = Callable[[Store, Version], None]
+CheckWrite = Callable[[Store, Version], None]
 Announce = Callable[[Sequence[Version]], None]
 Progress = Callable[[int, int], None]
 """Is told how many files are done, and of how many."""
@@ -102,7 +102,7 @@ class Archive:
     """All that is kept of one repository. ``common_dir``: '' if that is gone. Methods may raise `CheckoutError`.
 
     ``announce``: replaces `pending_recoveries.announce` where the store is read-only.
-    ``check_deletion``: raises `CheckoutError` if that file must not be deleted again.
+    ``check_write``: raises `CheckoutError` if the caller may not restore that version.
     """
 
     def __init__(
@@ -110,9 +110,9 @@ class Archive:
         store: Store,
         common_dir: str,
         announce: Announce | None = None,
-        check_deletion: CheckDeletion | None = None,
+        check_write: CheckWrite | None = None,
     ) -> None:
-        self._check_deletion = check_deletion
+        self._check_write = check_write
         self._announce_kept = announce or partial(pending_recoveries.announce, store)
         self.store = store
         self.common_dir = common_dir
@@ -378,8 +378,8 @@ class Archive:
 
     def _write(self, version: Version, replacer: Replacer, at: float, *, force: bool) -> Recovered:
         _check_kept(version)
-        if self._check_deletion and not version.copy.mode:
-            self._check_deletion(self.store, version)
+        if self._check_write:
+            self._check_write(self.store, version)
         database = databases.of(self.store, version, at)
         if database is None:
             databases.check_lone_sidecar(version)

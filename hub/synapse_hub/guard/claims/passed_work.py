@@ -35,7 +35,7 @@ class PassedWork:
 
         def is_hurt(file: FileWork, passed: set[Writer]) -> bool:
             # The writer may have added more since. Then only the text tells which of its changes would go.
-            has_passed_all = passed.issuperset(filter(request.selects, file.owners))
+            has_passed_all = not any(map(request.selects, file.owners - passed))
             return has_passed_all or held_lines.loses_changes(file, targets[file.path], passed)
 
         self._check(here, request, map(work.file, targets), is_hurt)

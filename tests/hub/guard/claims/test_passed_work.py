@@ -111,9 +111,10 @@ def test_a_third_agent_undoes_and_redoes_its_own_edit_of_a_passed_line(repo, sta
     assert "lid" in (repo / BASKET).read_text()
 
 
-def test_neither_redo_nor_recover_deletes_again_what_has_passed_since(box, start, giver):
+@pytest.mark.parametrize("removal", [f"rm {BASKET}", f"echo the basket >{BASKET}"], ids=["file", "line"])
+def test_neither_redo_nor_recover_deletes_again_what_has_passed_since(box, start, giver, removal):
     giver.event("Stop")
-    giver.play_turn("remove it", [f"rm {BASKET}"])
+    giver.play_turn("remove it", [removal])
     giver.event("UserPromptSubmit", prompt="bring it back")
     redo = re.search(r"redo \w+", giver.run("synapse-git undo 2").text)[0]
     successor = start()
@@ -121,9 +122,9 @@ def test_neither_redo_nor_recover_deletes_again_what_has_passed_since(box, start
     successor.run("synapse-git release basket")
     assert_refused(giver, redo, successor.name)
     assert f"has passed to {successor.name}" in giver.run(f"synapse-git recover {BASKET}", check=False).result.err
-    assert BASKET in uncommitted(box)
+    assert "handles" in box.done("synapse-git", "diff")
     box.done("synapse-git", "recover", BASKET)
-    assert BASKET not in uncommitted(box)
+    assert "handles" not in box.done("synapse-git", "diff")
 
 
 def test_a_delegates_lines_count_as_its_starters(box, start):
