@@ -38,7 +38,8 @@ def create(box: Box) -> None:
     box.write("shop/cart.py", CART)
     box.write("shop/prices.py", 'PRICES = {"tea": 4.5}\n\n\ndef price_of(product):\n    return PRICES[product]\n')
     box.write("README.md", "# Shop\n")
-    box.done("sh", "-c", "git add . && git commit -qm 'Start the shop' && synapse-git install")
+    box.done("sh", "-c", "git add . && git commit -qm 'Start the shop'")
+    box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")
 
 

@@ -112,7 +112,8 @@ def test_a_new_file_that_only_looks_like_the_lost_one_is_named_and_not_written(b
 
 def test_an_agent_is_never_handed_force(box):
     box.cwd = box.init()
-    box.done("sh", "-ec", "synapse-git install; synapse-git agents install claude --user")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
     box.write("notes.txt", "call the bank\nbuy milk\n")
     agent = SimulatedAgent.started(box)
     agent.run_script("echo junk >notes.txt")

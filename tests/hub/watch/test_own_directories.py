@@ -11,7 +11,8 @@ from tests.simulated_agent.agent import SimulatedAgent
 def test_the_hubs_own_files_are_not_recorded_and_their_neighbours_are(box, ignored):
     box.cwd = box.home
     box.write(".profile", "x\n")
-    box.done("sh", "-ec", "git init -q; git add .profile; git commit -qm dot; synapse-git install")
+    box.done("sh", "-ec", "git init -q; git add .profile; git commit -qm dot")
+    box.done("synapse-git", "install")
     box.write(".git/info/exclude", ignored)
     neighbour = box.state.parent.relative_to(box.home) / "other/notes"
     agent = SimulatedAgent.started(box)

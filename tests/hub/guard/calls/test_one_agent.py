@@ -21,7 +21,8 @@ def agent(box):
     sh(box, "git add .; git commit -qm text; git init -q --bare ../origin.git; git remote add origin ../origin.git")
     sh(box, "git branch feat; put 3 upstream; git commit -qam three; git push -qu origin main")
     sh(box, "git switch -q feat; put 30 thirty; git commit -qam 'My feature'; git push -qu origin feat")
-    sh(box, "synapse-git install; synapse-git agents install claude")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude")
     made = SimulatedAgent.started(box, box.cwd, env={ATTENDED: "1"})
     made.event("UserPromptSubmit", prompt="a chore")
     return made

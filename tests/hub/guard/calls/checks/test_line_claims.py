@@ -13,7 +13,8 @@ COMMITTED = "".join(f"line({number})\n" for number in range(1, 13))
 def pair(box, repo):
     """The first agent is working, and has changed the second line."""
     box.write(FILE, COMMITTED)
-    box.done("sh", "-c", "git add . && git commit -qm long && synapse-git agents install claude")
+    box.done("sh", "-c", "git add . && git commit -qm long")
+    box.done("synapse-git", "agents", "install", "claude")
     one, two = SimulatedAgent(box, repo, "s1"), SimulatedAgent(box, repo, "s2")
     one.edit(FILE, "line(2)\n", "send(body)\n")
     return one, two
@@ -72,7 +73,8 @@ def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_t
 def test_the_joint_commit_after_a_move_to_another_file_has_both_files(box, repo):
     head, function = "import os\n", "def send(body):\n    check(body)\n    post(body)\n"
     box.write(FILE, head + function)
-    box.done("sh", "-c", "git add . && git commit -qm send && synapse-git agents install claude")
+    box.done("sh", "-c", "git add . && git commit -qm send")
+    box.done("synapse-git", "agents", "install", "claude")
     one, two = SimulatedAgent(box, repo, "s1"), SimulatedAgent(box, repo, "s2")
     one.edit(FILE, "post(body)", "post(body, retries=3)")
     two.write("src/part.py", moved := function.replace("post(body)", "post(body, retries=3)"))

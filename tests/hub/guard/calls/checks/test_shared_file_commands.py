@@ -42,7 +42,8 @@ def test_the_result_of_sed_is_foreseen_without_side_effects(tmp_path, line, resu
 def pair(box, repo):
     """The first agent has added a line to the changelog."""
     box.write("CHANGELOG.md", "- old\n")
-    box.done("sh", "-c", "git add . && git commit -qm log && synapse-git agents install claude")
+    box.done("sh", "-c", "git add . && git commit -qm log")
+    box.done("synapse-git", "agents", "install", "claude")
     one, two = SimulatedAgent(box, repo, "s1"), SimulatedAgent(box, repo, "s2")
     one.edit("CHANGELOG.md", "- old\n", "- old\n- Add a login page\n")
     return one, two

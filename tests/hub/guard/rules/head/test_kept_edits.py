@@ -22,7 +22,8 @@ def agent(box):
     sh(box, "git add .; git commit -qm text; git init -q --bare ../origin.git; git remote add origin ../origin.git")
     sh(box, "put 3 upstream; git commit -qam three; git push -qu origin main; git reset -q --hard HEAD~")
     sh(box, "git switch -qc feat; put 30 thirty; git commit -qam thirty")
-    sh(box, "synapse-git install; synapse-git agents install claude")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude")
     return SimulatedAgent.started(box, box.cwd)
 
 

@@ -19,7 +19,8 @@ def status(box):
 def agent(box, repo):
     """The person has an edit in docs/guide.md."""
     box.write("docs/guide.md", numbered())
-    box.done("sh", "-c", "git commit -qam guide && synapse-git agents install claude")
+    box.done("sh", "-c", "git commit -qam guide")
+    box.done("synapse-git", "agents", "install", "claude")
     box.write("docs/guide.md", numbered() + "MINE\n")
     return SimulatedAgent(box, repo, "s1")
 
