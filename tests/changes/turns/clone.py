@@ -19,7 +19,9 @@ class Clone:
         self.box, self.root = box, box.cwd
         self.sh(f"seq -f 'line %g{line_end}' 90 >long; git add .; git commit -qm long")
         self.sh(f"git switch -qc feat; {put(30, 'FEATURE')}; git commit -qam feat; git switch -q main")
-        self.sh(f"{put(3, 'UPSTREAM')}; {upstream or 'true'}; git commit -qam upstream; git switch -q feat")
+        self.sh(f"{put(3, 'UPSTREAM')}; {upstream or 'true'}")
+        # The guard recognises a rebased commit by its author and second, so the date must not depend on the load.
+        self.sh('git commit -qam upstream --date="$(git log -1 --format=%aI feat)"; git switch -q feat')
         self.sh(f"{put(15, 'MINE')}; echo NOTES >notes")
         self.agent = start_agent(box, **agent_options)
 

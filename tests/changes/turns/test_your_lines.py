@@ -45,6 +45,17 @@ def test_your_line_that_a_turn_commits_and_then_loses_needs_you(box, repo, route
     assert "MINE" in (repo / "long").read_text() and clone.needs("loss") == []
 
 
+@pytest.mark.parametrize("route", ["resolved away", "edited away", "by a strategy"])
+def test_a_rebase_onto_an_older_commit_reports_the_dropped_commit_with_your_line(box, repo, route):
+    clone = Clone(box, upstream=f"{put(15, 'UPSTREAM2')}; git commit -qam old --date=2020-01-01; echo new >>src/a.py")
+    clone.turn(*LOSSES[route])
+    assert "MINE" not in (repo / "long").read_text()
+    assert len(clone.needs("loss")) == 1
+    command = re.search(r"To bring it back: +(git .*)", box.synapse("status").out)[1]
+    assert "CONFLICT" in box.run("sh", "-c", command).out  # main has changed the same line
+    assert "MINE" in (repo / "long").read_text()
+
+
 NO_LOSSES = {
     "committed": [PARK],
     "on another branch": [PARK, "git switch -q main"],
