@@ -89,7 +89,7 @@ def test_an_agent_waits_saves_a_checkpoint_and_hands_over(box, repo):
     async def work():
         async with tools(box, "--agent", "bob") as call:
             waiting = asyncio.create_task(call("claim", paths=["src"], task="basket", wait=3600))
-            while not waiting.done() and "bob was refused" not in box.done("synapse-git", "inbox", agent="ana"):
+            while not waiting.done() and "bob began to wait" not in box.done("synapse-git", "inbox", agent="ana"):
                 await asyncio.sleep(0.1)
             box.done("synapse-git", "release", "first", agent="ana")
             worked, text = await waiting
