@@ -78,6 +78,18 @@ def lock(descriptor: int, patience_s: float = 0.0) -> bool:
         time.sleep(0.01)
 
 
+def is_locked(path: str) -> bool:
+    """Does any process, this one included, have the `lock` on this file or folder? Raises: OSError."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    finally:
+        os.close(descriptor)
+    return False
+
+
 @contextmanager
 def alone(folder: str, patience_s: float = 3600.0) -> Iterator[None]:
     """Nobody else who locks ``folder`` goes on meanwhile. Raises: OSError, where that takes too long."""

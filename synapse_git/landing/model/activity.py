@@ -58,7 +58,7 @@ def read(common_dir: str) -> Activity | None:
     """The landing that runs in this repository, if any."""
     path = _path(common_dir)
     with suppress(OSError, NewerFormat, LookupError, TypeError, ValueError):
-        if _is_locked(path):
+        if files.is_locked(path):
             stored = _FORMAT.read(path)
             pid = stored["pid"] if processes.is_running(stored["pid"], stored["start"]) else 0
             agent, branch, root = str(stored["agent"]), str(stored["branch"]), str(stored["root"])
@@ -70,15 +70,6 @@ def stalled(common_dir: str) -> Activity | None:
     """The running landing, if it has printed nothing for `STALLED_AFTER_S`."""
     running = read(common_dir)
     return running if running and time.time() - running.printed_at >= STALLED_AFTER_S else None
-
-
-def _is_locked(path: str) -> bool:
-    with files.open_file(path) as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return True
-    return False
 
 
 def _path(common_dir: str) -> str:

@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing.model import state
+from synapse_git.landing.model import heads
 from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, reflogs, refs
 from synapse_git.repo.branch_refs import Ref
@@ -22,12 +22,12 @@ if TYPE_CHECKING:
     from synapse_git.merging.inherited_commits import UnmergedCommit
 
 _HEADS = "refs/heads/"
-_MAX_REF_BYTES = 8192
 
 
 class Branch(NamedTuple):
-    """``root``: the worktree that has it checked out or is rebasing it, '' for none. ``upstream``: a full ref or ''.
+    """``root``: the worktree that has it checked out or will return to it, '' for none.
 
+    ``upstream``: a full ref or ''.
     ``ref``: what Git calls it in any worktree, such as ``refs/heads/main`` or ``worktrees/one/HEAD``.
     """
 
@@ -54,17 +54,18 @@ class Branch(NamedTuple):
 def read(here: Checkout) -> dict[str, Branch]:
     """All local branches by name. Raises: CheckoutError."""
     form = "%(refname)%00%(objectname)%00%(worktreepath)%00%(upstream)%00"
-    detached = {root: git_dir for root, git_dir in git_dirs(here.common_dir).items() if not refs.branch(git_dir)}
-    away = {ref: root for root, ref in _left_for_a_while(here, detached).items()}
+    checkouts = git_dirs(here.common_dir)
+    head_of = {root: heads.read(here, root, git_dir) for root, git_dir in checkouts.items()}
+    root_of = {head.ref: root for root, head in head_of.items()}
     found = {}
     for row in git.output(here.common_dir, "for-each-ref", f"--format={form}", _HEADS).split("\0\n"):
         if row:
             ref, commit, root, upstream = row.split("\0")[:4]
             name = ref.removeprefix(_HEADS)
-            found[name] = Branch(name, commit, _files_of(root, here) or away.get(ref, ""), upstream, ref)
+            found[name] = Branch(name, commit, _files_of(root, here) or root_of.get(ref, ""), upstream, ref)
     taken = {branch.root for branch in found.values()}
-    for root, git_dir in detached.items():
-        if root not in taken and (commit := refs.head(git_dir)):
+    for root, git_dir in checkouts.items():
+        if head_of[root].is_detached and root not in taken and (commit := refs.head(git_dir)):
             found[root] = Branch(root, commit, root, "", reflogs.head_ref(here.common_dir, git_dir))
     return found
 
@@ -77,9 +78,7 @@ def worktrees_of(here: Checkout, branch: Branch) -> list[str]:
     is_bare = git.output(here.common_dir, "config", "--bool", "core.bare", ok=(0, 1)) == "true"
     if here.common_dir not in checkouts.values() and not is_bare:  # a separate git dir does not name its checkout
         checkouts[_files_of(os.path.realpath(here.common_dir), here)] = here.common_dir
-    detached = {root: git_dir for root, git_dir in checkouts.items() if not refs.branch(git_dir)}
-    roots = [root for root, git_dir in checkouts.items() if refs.branch(git_dir) == branch.name]
-    roots += [root for root, ref in _left_for_a_while(here, detached).items() if ref == branch.ref]
+    roots = [root for root, git_dir in checkouts.items() if heads.read(here, root, git_dir).ref == branch.ref]
     if branch.root:
         roots.append(branch.root)  # last, so that its spelling wins
     return sorted({os.path.realpath(root): root for root in roots}.values())
@@ -174,18 +173,3 @@ def _files_of(root: str, here: Checkout) -> str:
     if git.output(here.common_dir, "rev-parse", "--is-bare-repository") == "true":
         return ""  # its HEAD names the branch, but it has no files
     return checkout.work_tree(here.common_dir, os.environ)
-
-
-def _left_for_a_while(here: Checkout, detached: Mapping[str, str]) -> dict[str, str]:
-    """Refs by root. Git lists no worktree for a branch during a rebase, a bisection, or 0.5.0's test of main."""
-    found = {}
-    for root, git_dir in detached.items():
-        for file, prefix in (("rebase-merge/head-name", ""), ("rebase-apply/head-name", ""), ("BISECT_START", _HEADS)):
-            with suppress(OSError):
-                name = os.fsdecode(files.read(f"{git_dir}/{file}", _MAX_REF_BYTES)).removesuffix("\n")
-                found[root] = prefix + name
-    with suppress(CheckoutError):
-        running = state.read(here).running if detached else None
-        if running and running.detached_at and running.root in detached:
-            found[running.root] = running.ref
-    return found

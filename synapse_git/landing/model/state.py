@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field
 from typing import NamedTuple
 
@@ -62,6 +62,11 @@ def log_file(here: Checkout, *, in_copy: bool) -> str:
     return f"{folder(here)}/{'main' if in_copy else 'tests'}.log"
 
 
+def merge_file(here: Checkout) -> str:
+    """It exists while a landing merges on a detached HEAD. Its two lines: the branch's ref, and the worktree's root."""
+    return f"{folder(here)}/merging"
+
+
 def last_tested_at(here: Checkout) -> float:
     return max(files.written_at(log_file(here, in_copy=in_copy)) for in_copy in (False, True))
 
@@ -100,6 +105,8 @@ def locked(here: Checkout, on_wait: Callable[[], None]) -> Iterator[int]:
         if not files.lock(descriptor, 1.0):
             on_wait()
             files.lock(descriptor, float("inf"))
+        with suppress(OSError):
+            os.unlink(merge_file(here))  # left by a crash
         yield descriptor
     finally:
         os.close(descriptor)

@@ -54,6 +54,8 @@ set_parents() { [ -z "$merged" ] || recommit -p "$1" -p "$2" -m "$(git log -1 --
 # On a detached HEAD, so that main is the first parent. A squash is that merge without its second parent.
 # A worktree without a branch has no $ref, and stays detached.
 _MERGE = f"""
+trap 'rm -f "$merge_file"' EXIT
+printf '%s\\n%s' "$ref" "$root" >"$merge_file"
 attach() {{ [ -z "$ref" ] || git symbolic-ref HEAD "$ref"; }}
 if git checkout --quiet --detach --no-overwrite-ignore "$other" &&
     git merge --quiet --no-ff --no-edit --no-autostash --no-rerere-autoupdate $unchecked -m "$title" "$tip" >&2 &&
@@ -140,6 +142,7 @@ def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method:
     given = {"base": main.commit, "tip": branch.commit, "ref": "" if branch.is_detached else branch.ref}
     part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
     given |= {"last": part.last, "merged": part.last if part.is_rewritten else ""}
+    given |= {"merge_file": state.merge_file(here), "root": os.path.realpath(branch.root)}
     title = f"Merge commit '{branch.commit[:10]}'" if branch.is_detached else f"Merge branch '{branch.name}'"
     saved = f"{state.folder(here)}/saved-{os.urandom(4).hex()}.patch"
     if method is Method.REBASE:
