@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import inheritance, order
-from synapse_git.landing.model import branches, own_commits, state
+from synapse_git.landing.model import activity, branches, own_commits, state
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
@@ -104,14 +104,19 @@ def _note_obstacles(
 
 def _of_chosen(invocation: Invocation, chosen: Sequence[Branch], destinations: Destinations) -> dict[str, Outcome]:
     remembered = state.read(invocation.checkout)
+    running = activity.read(invocation.checkout.common_dir)
     outcomes = {}
     for branch in chosen:
         outcome = Outcome(branch.name, branch.root, Status.PLANNED)
         try:
-            check_finished(invocation, branch, remembered, by_pr=destinations.by_pr)
+            if running and running.branch == branch.name:  # an unfinished merge there is that landing's
+                outcome.notes.append(f"not now: {running.describe()}")
+            else:
+                check_finished(invocation, branch, remembered, by_pr=destinations.by_pr)
             destination = destinations.plan(branch)
             main = destination.main()
-            outcome.into, outcome.notes = main.name, [*destination.notes]
+            outcome.into = main.name
+            outcome.notes += destination.notes
             if branches.is_merged(invocation.checkout, branch, main):
                 outcome.status = Status.ALREADY
         except NotLanded as failure:

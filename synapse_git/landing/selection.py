@@ -6,8 +6,8 @@ import os
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
+from synapse_git.landing.model import heads
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 
 
@@ -34,7 +34,10 @@ def find(known: dict[str, Branch], name: str, directory: str) -> Branch | None:
 
 def own_branch(here: Checkout, known: dict[str, Branch], main: str) -> str:
     """The name of the branch in the current worktree. Raises: UsageError, if that is main or has no commit."""
-    name = refs.branch(here.git_dir) or next((branch.name for branch in known.values() if branch.root == here.root), "")
+    head = heads.read(here, here.root, here.git_dir)
+    name = head.ref.removeprefix("refs/heads/")
+    if head.is_detached and name not in known and (detached := find(known, here.root, here.root)):
+        name = detached.name
     if name in known and name != main:
         return name
     what = f"this is the checkout of {repo_paths.show(main)}" if name == main else "this worktree has no commit yet"

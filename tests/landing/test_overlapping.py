@@ -1,6 +1,7 @@
 """`land` starts while a rebase or another landing has detached the HEAD of its worktree."""
 
 import os
+import re
 import signal
 import subprocess
 from contextlib import contextmanager
@@ -14,10 +15,11 @@ from synapse_git.repo import checkout, refs
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
-# A post-checkout hook. It holds Git up for as long as the file $PAUSED, which has its PID, exists.
+# A hook. It holds Git up once, until the file $PAUSED, which has its PID, is deleted.
 PAUSE = """#!/bin/sh
-[ -n "$PAUSED" ] && echo $$ >"$PAUSED"
-while [ -e "$PAUSED" ]; do sleep 0.05; done
+[ -n "$PAUSED" ] && mkdir "$PAUSED.once" 2>/dev/null || exit 0
+echo $$ >"$PAUSED"
+for _ in $(seq 2400); do [ -e "$PAUSED" ] || exit 0; sleep 0.05; done
 """
 STOPPED_REBASE = "git rebase -q --exec false main || true"
 
@@ -35,18 +37,18 @@ def start(project, root, *options, **env):
 
 
 @contextmanager
-def paused_landing(project, root, *options):
-    """Yields `land`, and the PID of the hook in which its Git waits."""
+def paused_landing(project, root, *options, hook="post-checkout"):
+    """Yields `land`, and the PID of the hook in which its Git waits. Afterwards, ``said`` is its error output."""
     paused = root.parent / "paused"
-    project.box.write(".git/hooks/post-checkout", PAUSE, cwd=project.root).chmod(0o755)
+    project.box.write(f".git/hooks/{hook}", PAUSE, cwd=project.root).chmod(0o755)
     with start(project, root, *options, PAUSED=str(paused)) as first:
         try:
-            hook = int(until(lambda: paused.exists() and paused.read_text()))
+            hook_pid = int(until(lambda: paused.exists() and paused.read_text()))
             assert project.sh("git branch --show-current", root) == ""
-            yield first, hook
+            yield first, hook_pid
         finally:
             paused.unlink(missing_ok=True)
-        first.communicate()
+        _, first.said = first.communicate(timeout=120)
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
@@ -58,19 +60,63 @@ def test_a_second_landing_waits_and_takes_the_branch_of_its_worktree(project, on
             first.wait()
         second = start(project, one, *options)
         first_line = second.stderr.readline()
-    _, errors = second.communicate()
+    _, errors = second.communicate(timeout=120)
     assert "another landing is under way" in first_line
     assert second.returncode == 0, errors
     assert project.files() == {"one.txt", "moved.txt"}
     assert (project.status(one), project.at("one")) == ("## one", project.at("main"))
 
 
-def test_a_merge_that_died_with_its_git_does_not_hide_later_work_on_the_detached_head(project, one):
+@pytest.mark.parametrize("options", [(), ("--merge",)], ids=["rebase", "merge"])
+@pytest.mark.parametrize("is_behind_link", [False, True])
+def test_a_dry_run_names_the_running_landing(project, one, options, is_behind_link):
+    if is_behind_link:
+        project.sh("mv ../one ../real; ln -s real ../one")
+    with paused_landing(project, one, *options, hook="prepare-commit-msg"):
+        planned = project.land("--dry-run", cwd=one)
+    assert planned.code == 0, planned.text
+    assert "has been landing one" in planned.text and "--abort" not in planned.text
+
+
+def test_the_first_checkout_of_a_separate_git_dir_has_its_branch_during_a_rebase(project):
+    project.sh("git init -q --separate-git-dir ../git-dir; git switch -qc one; git commit -q --allow-empty -m one")
+    project.sh(STOPPED_REBASE)
+    here = checkout.find(str(project.root), project.box.env)
+    assert selection.own_branch(here, branches.read(here), "main") == "one"
+
+
+@pytest.mark.parametrize("failure", ["conflict", "tests"])
+@pytest.mark.parametrize("options", [(), ("--merge",), ("--squash",)], ids=["rebase", "merge", "squash"])
+def test_a_failed_landing_says_how_to_bring_back_a_commit_made_on_its_detached_head(project, one, options, failure):
+    project.tests("false")
+    if failure == "conflict":
+        project.commit("echo other >one.txt")
+    with paused_landing(project, one, *options) as (first, _):
+        project.sh("echo late >late.txt; git add late.txt; git commit -qm late", one)
+    assert first.returncode == 1
+    (command,) = re.findall("To bring it back: (.*)", first.said)
+    project.sh(command)
+    assert project.files("one") == {"one.txt", "late.txt"}
+
+
+def crash_a_merge(project, one):
     with paused_landing(project, one, "--merge") as (first, hook):
         step = os.getpgid(hook)
         first.kill()
         os.killpg(step, signal.SIGKILL)
         until(lambda: processes.look_up(step) is None)
+
+
+def test_after_a_crash_land_says_how_to_return_to_the_branch(project, one):
+    crash_a_merge(project, one)
+    project.sh(re.search("one has not landed.*land again: (.*)", project.land(cwd=one).err)[1])
+    again = project.land(cwd=one)
+    assert again.code == 0 and "warning" not in again.text
+    assert project.files() == {"one.txt", "moved.txt"}
+
+
+def test_a_crash_does_not_hide_later_work_on_the_detached_head(project, one):
+    crash_a_merge(project, one)
     project.sh("echo new >new.txt; git add new.txt; git -c core.hooksPath=/dev/null commit -qm new", one)
     assert project.outcome(cwd=one)["status"] == "landed"
     assert project.files() == {"new.txt", "moved.txt"}

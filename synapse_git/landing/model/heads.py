@@ -9,7 +9,7 @@ from typing import NamedTuple
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import state
-from synapse_git.repo import refs
+from synapse_git.repo import checkout, refs
 from synapse_git.repo.checkout import Checkout
 
 _HEADS = "refs/heads/"
@@ -36,6 +36,18 @@ def read(here: Checkout, root: str, git_dir: str) -> Head:
     return Head(recorded, is_detached=True)
 
 
+def crashed_merge(here: Checkout) -> tuple[str, str] | None:
+    """The branch and the worktree of a merge that died with its Git, if HEAD is still detached there.
+
+    Taking the landing lock deletes the record.
+    """
+    with suppress(OSError, CheckoutError):
+        ref, root = _recorded_merge(here)
+        if ref and root and not read(here, root, checkout.at(root)).ref:
+            return ref.removeprefix(_HEADS), root
+    return None
+
+
 def _recorded_by_git(git_dir: str) -> str:
     for file, prefix in _RETURN_FILES.items():
         with suppress(OSError):
@@ -44,12 +56,18 @@ def _recorded_by_git(git_dir: str) -> str:
 
 
 def _being_merged(here: Checkout, root: str) -> str:
-    """Without the landing lock, the file was left by a crash."""
+    """Without the landing lock, the record was left by a crash."""
     with suppress(OSError):
-        ref, _, merged_in = os.fsdecode(files.read(state.merge_file(here), _MAX_BYTES)).partition("\n")
+        ref, merged_in = _recorded_merge(here)
         if merged_in == os.path.realpath(root) and files.is_locked(state.folder(here)):
             return ref
     return ""
+
+
+def _recorded_merge(here: Checkout) -> tuple[str, str]:
+    """The branch's ref, and its worktree. Raises: OSError."""
+    ref, _, root = os.fsdecode(files.read(state.merge_file(here), _MAX_BYTES)).partition("\n")
+    return ref, root
 
 
 def _being_tested(here: Checkout, root: str) -> str:
