@@ -155,6 +155,20 @@ def test_a_task_is_done_again_if_another_has_put_its_edit_aside(box, repo):
     assert (repo / "src/z.py").exists()
 
 
+def test_a_worker_takes_the_worktree_of_one_whose_process_vanishes_during_the_check(box, repo):
+    worker = Worker(box, "ana")
+    earlier = subprocess.Popen(["sleep", "120"])
+    (repo / ".git/worktrees/ana/worker.pid").symlink_to(str(earlier.pid))
+    vanish = f"while kill {earlier.pid} 2>/dev/null; do sleep 0.05; done"
+    shim = box.write("shim/ps", f'#!/bin/sh\n{vanish}\nPATH=${{PATH#*:}} exec ps "$@"\n', cwd=box.home)
+    shim.chmod(0o755)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(earlier.wait)
+        box.done(*worker.command(0), cwd=worker.root, env={"PATH": f"{shim.parent}:{box.env['PATH']}"})
+
+    assert_all_landed_once(box, "main", [0])
+
+
 def test_a_failed_tasks_ignored_and_unmerged_files_neither_land_nor_block_the_next(box, repo):
     worker = Worker(box, "ana")
     conflict = "echo 1 >src/a.py; git stash; echo 2 >src/a.py; git commit -am draft; git stash pop"
