@@ -16,10 +16,16 @@ from tests.simulated_agent.routes import OwnProcess
 from tests.support.waiting import until
 
 ATTENDED = {"CLAUDE_CODE_SESSION_ATTENDED": "1"}
+# A hook whose command outlasts it on any machine. A stalled hub is not enough, since `turns` does not wait for it.
 RUN_ORDER = """
 import os, sys, time
 from synapse_git.agents.prompt_keys import KeyOrder
 from synapse_hooks import key_command
+hook = os.getpid()
+def outlast_hook():
+    while os.getppid() == hook:
+        time.sleep(0.01)
+os.register_at_fork(after_in_child=outlast_hook)
 print(key_command.run(KeyOrder.decode(sys.argv[1]), os.environ, time.monotonic() + 0.2))
 """
 
