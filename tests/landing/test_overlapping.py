@@ -99,6 +99,15 @@ def test_a_failed_landing_says_how_to_bring_back_a_commit_made_on_its_detached_h
     assert project.files("one") == {"one.txt", "late.txt"}
 
 
+def test_a_landing_needs_no_reflog(project, one):
+    project.sh("git config core.logAllRefUpdates false; rm -r .git/logs .git/worktrees/one/logs")
+    project.tests("false")
+    failed = project.land(cwd=one)
+    assert failed.code == 1 and "tests fail" in failed.text and "during the landing" not in failed.text
+    project.tests("true")
+    assert project.outcome(cwd=one)["status"] == "landed"
+
+
 def crash_a_merge(project, one):
     with paused_landing(project, one, "--merge") as (first, hook):
         step = os.getpgid(hook)
