@@ -16,6 +16,7 @@ from typing import Literal, NamedTuple
 from weakref import WeakKeyDictionary
 
 from synapse_git.agents import agent_names
+from synapse_git.base import deadlines
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.storage.store import Store
@@ -31,7 +32,7 @@ _MAX_COVERED = 2000
 _MAX_CHECKOUTS = 100
 _MAX_NOTICE_TOKENS = tokens.MAX_PER_ANSWER // 2
 # How long a hook waits for the agent's previous answer. After that, a notice may be in both.
-_PREVIOUS_ANSWER_S = 1.5
+_PREVIOUS_ANSWER_S = 1.5 * deadlines.FACTOR
 
 Topic = Literal["change", "loss"]
 

@@ -27,7 +27,7 @@ class Receipt:
         self._hook_pid = 0
         self._is_cancelled = False
         self._lock = threading.Lock()
-        self._closed = threading.Event()
+        self._settled = threading.Event()
 
     def watch(self, hook_pid: int, parent_pid: int) -> None:
         """Note the hook's process. If it is killed, its children keep the pipe or the socket open."""
@@ -42,7 +42,7 @@ class Receipt:
     def cancel(self) -> None:
         """The agent may never read this answer, even if it is sent."""
         self._is_cancelled = True
-        self._closed.set()
+        self._settled.set()
 
     def has_actions(self) -> bool:
         """Is anything waiting for the delivery?"""
@@ -58,14 +58,16 @@ class Receipt:
         with self._lock:
             while delivered and self.has_actions():
                 try:
-                    self._actions.pop(0)()
+                    self._actions[0]()
                 except Exception:
                     log.exception("a delivered notice was not recorded, and may be repeated")
-            self._closed.set()
+                del self._actions[0]  # not earlier: the socket's route cancels a receipt that has no actions
+            if not self.has_actions():
+                self._settled.set()
 
     def wait(self, timeout_s: float) -> None:
-        """Wait until the first attempt to send the answer has ended."""
-        self._closed.wait(timeout_s)
+        """Wait until the answer is recorded, is cancelled, or turns out to have nothing to record."""
+        self._settled.wait(timeout_s)
 
 
 def _exists(pid: int) -> bool:

@@ -62,10 +62,6 @@ def waits_for_the_hub(hook):
         return False
 
 
-def is_waiting(box, kind):
-    return any(f'"type": "{kind}"' in file.read_text() for file in Path(box.state).glob("notices/*.json"))
-
-
 def test_an_undo_that_is_reversed_while_no_hub_runs_is_told(box, agent):
     assert "has undone" in agent.run("true").told
     box.stop_hub()
@@ -114,7 +110,6 @@ def test_an_answer_that_is_too_late_for_the_pipe_is_delivered_once_on_the_socket
     with Unread(box.env, agent.name).locked(), start_hook(box, agent) as hook:
         first = hook.communicate()[0]
     assert "has undone" in first
-    until(lambda: not is_waiting(box, "undone"))
     assert has_all_once(first + agent.run("true").told)
 
 
