@@ -24,6 +24,11 @@ SHELLS = [shell for shell in ("dash", "bash", "bash --posix", "busybox sh") if s
 """Those of the usual ones that are installed."""
 
 
+def wait_long_at_the_pipe(hook: Path) -> None:
+    """For a test that needs the answer on the pipe. On a busy machine, a hook's one second may not be enough."""
+    hook.write_bytes(hook.read_bytes().replace(b" sleep 1 >&5", b" sleep 30 >&5"))
+
+
 def installer(argv: list[str]) -> int:
     """``install``, ``uninstall`` or ``status`` of a directory, with options; it prints the report."""
     verb, root, *options = argv

@@ -23,7 +23,7 @@ from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks import start_hub
 from synapse_hooks.git import hook_config, hook_files
 from tests.support.box import Box, Result
-from tests.support.hooking import SHELLS, act, allowed, claim, refused, run_hook_by, script
+from tests.support.hooking import SHELLS, act, allowed, claim, refused, run_hook_by, script, wait_long_at_the_pipe
 from tests.support.waiting import until
 
 WARN = ("git", "config", "synapse.guard.hubDown", "warn")
@@ -289,6 +289,7 @@ def _replace(box: Box, old: str, new: str) -> None:
     """In all hooks, those that Git finds in its configuration among them."""
     for hook in (*(box.cwd / ".git/hooks").iterdir(), *Path(hook_config.configured_directory(box.env)).glob("*")):
         hook.write_bytes(hook.read_bytes().replace(os.fsencode(old), os.fsencode(new)))
+        wait_long_at_the_pipe(hook)
 
 
 @pytest.mark.parametrize("what", ["missing", "broken"])

@@ -9,7 +9,7 @@ import pytest
 
 from synapse_hooks.git import hook_config
 from tests.support.box import Box
-from tests.support.hooking import allowed, claim, hooks_dir, log, refused, script
+from tests.support.hooking import allowed, claim, hooks_dir, log, refused, script, wait_long_at_the_pipe
 
 pytestmark = pytest.mark.hub
 
@@ -79,6 +79,7 @@ def test_bash_as_sh_asks_through_the_pipes_and_prints_nothing(mac):
     for hook in (launcher, *hooks_dir(mac).iterdir()):
         text = hook.read_text().replace("#!/bin/sh", f"#!{mac.home}/sh", 1)
         hook.write_text(text.replace("\npython='", "\npython='/gone", 1))
+        wait_long_at_the_pipe(hook)
     odd = {"my-var": "1", "a.b": "it's\n", "SYNAPSE_SESSION": ""}
     _is_guarded(mac, **odd)
     edit = {"session_id": "s", "cwd": str(mac.cwd), "tool_name": "Edit", "tool_input": {"file_path": "src/b.py"}}

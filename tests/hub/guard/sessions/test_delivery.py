@@ -15,6 +15,7 @@ from synapse_git.agents.comments import Comment, Unread
 from synapse_git.base import files, processes
 from synapse_hooks.agents import configuration
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.hooking import wait_long_at_the_pipe
 from tests.support.waiting import until
 
 NEWS = ("has undone", "Others work in this checkout", "a short message", "a long message", "a comment")
@@ -46,8 +47,10 @@ def crash(box):
     box.done("synapse-git", "hub", "start")
 
 
-def start_hook(box, agent):
+def start_hook(box, agent, *, patient=False):
     configuration.install_launcher(box.env)
+    if patient:
+        wait_long_at_the_pipe(Path(configuration.launcher(box.env)))
     payload = box.home / "payload"
     payload.write_text(json.dumps(agent.recorded("shell", command="true")))
     with payload.open() as given:
@@ -91,17 +94,19 @@ def test_a_hook_that_is_killed_has_told_nothing(box, agent):
     hub = box.hub_pid()
     os.kill(hub, signal.SIGSTOP)
     try:
-        with start_hook(box, agent) as hook:
+        with start_hook(box, agent, patient=True) as hook:
             until(lambda: waits_for_the_hub(hook))
             # In some shells, a child of the hook keeps the pipe open like this.
             slots = [question.parent for question in Path(box.state).glob("pipes/*/question")]
             reader = os.open(slots[0] / "answer", os.O_RDONLY | os.O_NONBLOCK)
+            (timer,) = psutil.Process(hook.pid).children()
             hook.kill()
     finally:
         os.kill(hub, signal.SIGCONT)
     until(lambda: not (slots[0] / "question").exists())
     with open(reader, "rb", buffering=0) as pipe:
         assert b"has undone" in pipe.read()
+    timer.kill()
     assert has_all_once(agent.run("true").told)
 
 
