@@ -75,12 +75,12 @@ def teller(tmp_path: Path) -> Iterator[Teller]:
 def test_a_peer_is_told_of_shared_namespaces_only_and_never_of_principals_or_checkpoints(teller: Teller) -> None:
     """Neither in the snapshot nor afterwards; a checkpoint goes to the hub of the agent that left it."""
     for turn in ("early", "late"):
-        teller.held(f"{turn}-shared", principal="uid:4711")
+        teller.held(f"{turn}-shared", principal="uid:4093817265")
         teller.held(f"{turn}-private", "local:1")
         teller.held(f"{turn}-other", "acme/web")
         teller.does(SaveCheckpoint(agent="ana", namespace=SHARED, task_id=f"{turn}-shared", data="confidential"))
         told = msgspec.json.encode(teller.hears())
-        for secret in (b"4711", b"confidential", b"private", b"other", b"local:1"):
+        for secret in (b"4093817265", b"confidential", b"private", b"other", b"local:1"):
             assert secret not in told
     assert teller.known() == {"early-shared": "a/ana", "late-shared": "a/ana"}
     teller.held("own", agent="b/ben", principal="b/uid:1")
