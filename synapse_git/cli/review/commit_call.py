@@ -12,7 +12,10 @@ ANY_MESSAGE = ("-m", "TEXT")
 
 
 class CommitCall(NamedTuple):
-    """``message``: the options that give it. ``flags``: all other options. ``directory``: the value of ``-C``."""
+    """``message``: the options that give it. ``flags``: all other options. ``directory``: the value of ``-C``.
+
+    ``amended``: the id of the commit that ``--amend`` replaces, '' for a new commit.
+    """
 
     writers: Sequence[str]
     turns: Sequence[int]
@@ -20,18 +23,28 @@ class CommitCall(NamedTuple):
     flags: Sequence[str]
     paths: Sequence[str]
     directory: str
+    amended: str = ""
 
     @property
     def line(self) -> CommandLine:
         choice = [*repeated("--of", self.writers), *repeated("--turn", self.turns)]
-        return CommandLine(["commit", *choice, *self.message, *self.flags], self.paths, self.directory)
+        words = ["commit"]
+        if self.amended:
+            words.append("--amend")
+        return CommandLine([*words, *choice, *self.message, *self.flags], self.paths, self.directory)
 
     def of(self, writers: Sequence[str]) -> CommandLine:
         return self._replace(writers=writers).line
 
+    def as_new_commit(self) -> CommitCall:
+        """The same call without ``--amend``. A new commit has no message to keep."""
+        if "--no-edit" in self.message:
+            return self.without_message()
+        return self._replace(amended="")
+
     def without_message(self) -> CommitCall:
-        """For a commit of other changes, which the caller's message does not describe."""
-        return self._replace(message=ANY_MESSAGE)
+        """For a new commit of other changes, which the caller's message does not describe."""
+        return self._replace(message=ANY_MESSAGE, amended="")
 
 
 def message_options(messages: Sequence[str], file: str | None, directory: str) -> Sequence[str]:

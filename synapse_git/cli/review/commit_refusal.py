@@ -49,6 +49,8 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
         fix = f"{fix}. If the earlier text holds no secret, add --force to commit it as it was"
     elif any(tie.reason == "unparsed" for tie in plan.ties):
         fix = " ".join([*_without_parser(context, work, request, plan, call), fix])
+    if call.amended:
+        fix = f"If another commit is made first, leave out --amend, since it would change that commit. {fix}"
     return Refused(output.problem("", detail) | {"fix": fix})
 
 

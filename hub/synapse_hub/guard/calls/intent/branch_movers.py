@@ -12,7 +12,7 @@ from synapse_git.base import files
 from synapse_git.base.constants import MAX_COMMAND_CHARACTERS
 from synapse_git.repo import checkout
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.rules.commands import table
+from synapse_hub.guard.rules.commands import own_commands, table
 from synapse_hub.guard.shell import parser
 from synapse_hub.guard.shell.files import programs
 from synapse_hub.guard.shell.launchers.wrappers import SHELLS
@@ -116,7 +116,7 @@ def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str
         return [""]
     if command.program in ("gh", "glab") and not programs.only_reads(command):
         return [""]
-    if any(isinstance(effect, Commits) for effect in step.effects):
+    if step.name == own_commands.COMMIT or any(isinstance(effect, Commits) for effect in step.effects):
         return []
     branches = []
     for outer in step.effects:

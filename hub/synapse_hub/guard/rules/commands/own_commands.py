@@ -6,11 +6,13 @@ from typing import NamedTuple
 
 from synapse_hub.guard.shell.git.git_words import invocation
 from synapse_hub.guard.shell.model.command import Command, Word, joined
-from synapse_hub.guard.shell.model.effects import Administers, Lands, Prepares, Step, Tidies, Unknown
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.guard.shell.model.effects import Administers, Lands, Prepares, Rewinds, Step, Tidies, Unknown
+from synapse_hub.guard.shell.model.options import Arguments, arguments
 
 ADOPT = "synapse-git adopt"
 COMMIT = "synapse-git commit"
+
+_COMMIT_OPTIONS_WITH_VALUES = "C agent hub of turn m message F file"
 
 
 class OwnCall(NamedTuple):
@@ -34,10 +36,9 @@ def own_call(command: Command) -> OwnCall | None:
 def own_step(words: list[Word], directory: str) -> Step:
     """What an `OwnCall` would do."""
     given = arguments(words, "C agent hub into title body-file")
-    there = given.values.get("C")
-    directory = joined(directory, there) if there and directory else directory
     if given.operands[:1] == ["commit"]:  # its -n is no dry run
-        return Step(COMMIT, directory, (Unknown(),))
+        return _commit_step(words, directory)
+    directory = _working_directory(given, directory)
     match given.operands if given.options.isdisjoint(("h", "help", "n", "dry-run")) else []:
         case ["land", *names]:
             options = given.options
@@ -58,3 +59,20 @@ def own_step(words: list[Word], directory: str) -> Step:
             return Step("synapse-git uninstall", directory, (Administers("uninstall"),))
         case _:
             return Step("synapse-git", directory, (Unknown(),))
+
+
+def _commit_step(words: list[Word], directory: str) -> Step:
+    """An amend replaces the last commit, as Git's does. Git's hook judges the content of either kind of commit."""
+    given = arguments(words, _COMMIT_OPTIONS_WITH_VALUES)
+    directory = _working_directory(given, directory)
+    if "amend" in given.options and given.options.isdisjoint(("h", "help")):
+        return Step(COMMIT, directory, (Rewinds("HEAD^"),))
+    return Step(COMMIT, directory, (Unknown(),))
+
+
+def _working_directory(given: Arguments, start: str) -> str:
+    """Apply ``-C`` to the directory in which the command starts."""
+    there = given.values.get("C")
+    if there and start:
+        return joined(start, there)
+    return start

@@ -429,4 +429,7 @@ class Step:
 
     @property
     def is_git(self) -> bool:
-        return self.name.startswith(("git ", "gh ", "glab "))
+        """Do its effects say what Git will do? That also holds for `synapse-git commit --amend`."""
+        if self.name.startswith(("git ", "gh ", "glab ")):
+            return True
+        return any(isinstance(effect, Rewinds) for effect in self.effects)
