@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.store import FileSet
@@ -19,17 +20,19 @@ from synapse_hub.guard.work import prompts
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 
-def left_in_stash(history: RepositoryHistory, agent: str, began: float) -> list[str]:
+def left_in_stash(history: RepositoryHistory, actors: KnownActors, agent: str, began: float) -> list[str]:
     """Notices for an agent whose call, begun at that Unix time, has not brought the edits back."""
     store = history.store
     notices = []
-    for left in stashed_work.not_popped(store):
-        if left.last.at < began or not left.last.writer.may_be(agent):
+    for work in stashed_work.not_popped(store, actors):
+        left = work.of("")
+        if not left.files or left.last.at < began or not left.last.writer.may_be(agent):
             continue
         if advice := stashed_work.way_back(history.common_dir, left):
             notices.append(f"synapse-git: This call left {stakes.persons_edits(left.paths)} in the stash. {advice}")
-    for left in stashed_work.in_conflict(store, history.common_dir):
-        if left.last.at >= began and left.last.writer.may_be(agent):
+    for work in stashed_work.in_conflict(store, actors, history.common_dir):
+        left = work.of("")
+        if left.files and left.last.at >= began and left.last.writer.may_be(agent):
             notices.append(
                 f"synapse-git: This call left {stakes.persons_edits(left.paths)} in a conflict. "
                 "Keep the user's lines when you resolve it. The stash still has a copy."
