@@ -45,6 +45,28 @@ def test_a_generators_files_are_undone_and_listed_apart(generated):
     assert generated.status() == []
 
 
+@pytest.mark.parametrize(
+    ("commands", "guessed"),
+    [
+        (["git reset -q --hard; git clean -qfd"], []),
+        (["echo generated >>a", "git reset -q --hard"], []),
+        (["git reset -q --hard", "echo generated >a"], ["a"]),
+        (["mv notes renamed"], ["notes", "renamed"]),
+    ],
+)
+def test_a_reset_or_deleted_file_holds_no_save_of_yours(box, commands, guessed):
+    repo = Recorded(box, {"a": "1\n"})
+    repo.write("bob", "a", "1\nwork of bob\n")
+    repo.write("bob", "notes", "notes of bob\n")
+    repo.begin_turn("ana")
+    for command in commands:
+        box.done("sh", "-ec", command)
+        repo.with_recorder(lambda recorder: recorder.record(None, lambda _: Cause(Writer(("ana",), "probably"))))
+    outcome = repo.undo("ana", last=True)
+    assert sorted(file.path for file in outcome.done if file.guessed) == guessed
+    assert repo.status() == [" M a", "?? notes"]
+
+
 @pytest.mark.parametrize(("answer", "status"), [(b"k\n", ["?? generated.txt"]), (b"y\n", [])])
 def test_a_terminal_is_asked_about_them_first(box, generated, answer, status):
     outer, inner = pty.openpty()

@@ -27,7 +27,7 @@ from synapse_git.changes.work.checkout_work import Work
 class Plan(NamedTuple):
     """If there are ``obstacles``, no step may be taken unless the undo is forced. ``left``: these stay in any case.
 
-    ``cuts``: what was checked for ties. ``guessed``: the paths with changes that are only probably the writer's.
+    ``cuts``: what was checked for ties. ``guessed``: see `_guessed_paths`.
     ``with_markers``: those that get conflict markers. ``trails``: of the paths whose index entries may go back too.
     The other fields are as in `Outcome`.
     """
@@ -81,11 +81,8 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
         obstacles += conflicts
         obstacles += doubts.in_the_way(obstacles, left)
 
-    guessed: set[str] = set()
     corrections: list[LineRange] = []
     for part in draft.parts:
-        if part.is_guessed:
-            guessed.update((part.path, part.paths.result))
         if part.path in draft.steps:
             corrections += part.corrections
     return Plan(
@@ -94,7 +91,7 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
         obstacles=obstacles,
         left=left,
         cuts=cuts,
-        guessed=guessed,
+        guessed=_guessed_paths(draft),
         with_markers=with_markers,
         trails=_trails_to_unstage(choice, draft),
         ignored=draft.ignored,
@@ -103,6 +100,19 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
         forced=forced,
         unparsable=unparsable,
     )
+
+
+def _guessed_paths(draft: Draft) -> set[str]:
+    """List the paths with changes that are only probably the writer's, if one may hold a save of the person's.
+
+    Then the reset and deleted files are listed too: `Request.only_sure` leaves them, and one may be half of a rename.
+    """
+    guessed: set[str] = set()
+    if any(part.may_hold_a_save for part in draft.parts):
+        for part in draft.parts:
+            if part.is_guessed:
+                guessed.update((part.path, part.paths.result))
+    return guessed
 
 
 def _losses(work: Work, choice: Choice, draft: Draft) -> list[Left]:

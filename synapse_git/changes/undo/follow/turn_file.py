@@ -24,7 +24,7 @@ from synapse_git.history.lines import line_matching, line_owners, line_refactori
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.file_owners import Owned
-from synapse_git.history.storage.records import EntryKind
+from synapse_git.history.storage.records import Entry, EntryKind
 
 _HIDDEN = "it is marked skip-worktree or assume-unchanged. Remove the mark, or widen the sparse checkout"
 _NO_VERSION = "it is a submodule, or the history lacks one of its versions. Use git revert"
@@ -80,7 +80,8 @@ class TurnFile:
             left=self._committed_rest(),
             may_be_committed=self._may_be_committed,
             is_from_git=self._is_from_git(),
-            is_guessed=any(entry.author.is_probable and entry.kind is not EntryKind.RECOVERY for entry in self._own),
+            is_guessed=any(map(_is_guessed, self._own)),
+            may_hold_a_save=self._may_hold_a_save(),
         )
         if self._may_be_committed and any(map(self._work.is_hidden, self._lineage.paths)):
             return replace(part, obstacles=[Left(self._path, "failed", detail=_HIDDEN)])
@@ -90,6 +91,13 @@ class TurnFile:
             return part
         part = self._with_versions(part, self._versions.without_gaps([*changes, Change(self._now, self._now)])[:-1])
         return self._with_owners(part, part.timeline) if part.timeline else part
+
+    def _may_hold_a_save(self) -> bool:
+        """Can the undo take out content that the person saved while a command of these turns ran?"""
+        is_as_in_head = self._state is None
+        if not self._now.mode or (is_as_in_head and not self._may_be_committed):
+            return False
+        return any(_is_guessed(entry) and not _only_discards(entry) for entry in self._own)
 
     def _with_versions(self, part: FilePart, changes: Sequence[Change]) -> FilePart:
         """Add the version before ``changes``, and the writes since."""
@@ -303,3 +311,13 @@ def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
                 mode = write.result.mode
             previous = write.result.mode
     return mode
+
+
+def _is_guessed(entry: Entry) -> bool:
+    return entry.author.is_probable and entry.kind is not EntryKind.RECOVERY
+
+
+def _only_discards(entry: Entry) -> bool:
+    """Was the file deleted or reset? If HEAD's version changed too, a commit may have taken new content."""
+    is_reset = entry.clean and not entry.is_from_head and not entry.rebased
+    return is_reset or not entry.after.mode

@@ -67,13 +67,15 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
         left.append(Left(file.path, "unconfirmed"))
     elif any(owner.inherited for owner in spared):
         left.append(Left(file.path, "inherited"))
+    is_guessed = any(owner.is_probable for owner in file.owned.writers - staying)
     return FilePart(
         file.path,
         file_cuts.paths_of(file)._replace(result=file.path),
         now=Blob(file.mode, file.content),
         recorded=file.owned,
         left=left,
-        is_guessed=any(owner.is_probable for owner in file.owned.writers - staying),
+        is_guessed=is_guessed,
+        may_hold_a_save=is_guessed and bool(file.mode),
     )
 
 

@@ -94,6 +94,8 @@ class FilePart:
     is_from_git: bool = False
     # Some of the changes are only probably the writer's.
     is_guessed: bool = False
+    # Those changes have left content that the person may have saved. A reset or a deletion leaves none.
+    may_hold_a_save: bool = False
 
     @property
     def is_created(self) -> bool:
