@@ -1,4 +1,4 @@
-"""Say where the person's edits are, if a switch or a stash has left them somewhere else.
+"""Say where uncommitted edits are, if a switch or a stash has left them somewhere else.
 
 Functions may raise `CheckoutError`.
 """
@@ -6,38 +6,124 @@ Functions may raise `CheckoutError`.
 from __future__ import annotations
 
 import os
+import time
+from contextlib import suppress
 
-from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import YOU
-from synapse_git.history.storage.store import FileSet
+from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import refs
 from synapse_git.views import stashed_work
+from synapse_git.views.stashed_work import LeftWork, Whereabouts
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.verdicts import stakes
+from synapse_hub.guard.sessions.notice_kinds import LinesLost
+from synapse_hub.guard.shell.model.effects import Discards, TakesStash
 from synapse_hub.guard.work import prompts
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 
-def left_in_stash(history: RepositoryHistory, actors: KnownActors, agent: str, began: float) -> list[str]:
-    """Notices for an agent whose call, begun at that Unix time, has not brought the edits back."""
-    store = history.store
-    notices = []
-    for work in stashed_work.not_popped(store, actors):
-        left = work.of("")
-        if not left.files or left.last.at < began or not left.last.writer.may_be(agent):
+def tell_of_stashed(guard: Guard, agent: str, intent: Intent, began: float) -> None:
+    """Tell the caller and the holders of others' work that a call has stashed and not brought back.
+
+    ``began``: the call's start, in Unix seconds. Any command counts, since a setting or a script can stash too.
+    """
+    if intent.is_edit or not intent.may_write:
+        return
+    for history in guard.work.histories.running():
+        with suppress(CheckoutError):  # the next call there reports a broken history
+            for left in _left_by_call(guard, history, agent, began):
+                _tell_holders(guard, history, left)
+                is_meant = left.whereabouts is Whereabouts.STASH and _only_puts_aside(intent)
+                if not is_meant and (text := _for_caller(history.common_dir, left, began)):
+                    guard.sessions.notices.add(agent, text)
+
+
+def _left_by_call(guard: Guard, history: RepositoryHistory, agent: str, began: float) -> list[LeftWork]:
+    """Find what the call has left, and earlier autostashes that have gone to the stash list, as by ``--quit``."""
+    notices = guard.sessions.notices
+    prefix = f"left autostash {history.common_dir} "
+    were_open = set(notices.told_keys(agent, prefix))
+    if not were_open and not _has_moved_lines(history.store, agent, began):
+        return []
+    found = []
+    still_open = set()
+    for left in stashed_work.find(history.store, guard.sessions.actors, history.common_dir):
+        if not left.last.writer.may_be(agent):
             continue
-        if advice := stashed_work.way_back(history.common_dir, left):
-            notices.append(f"synapse-git: This call left {stakes.persons_edits(left.paths)} in the stash. {advice}")
-    for work in stashed_work.in_conflict(store, actors, history.common_dir):
-        left = work.of("")
-        if left.files and left.last.at >= began and left.last.writer.may_be(agent):
-            notices.append(
-                f"synapse-git: This call left {stakes.persons_edits(left.paths)} in a conflict. "
-                "Keep the user's lines when you resolve it. The stash still has a copy."
-            )
-    return notices
+        key = prefix + left.last.stash
+        if left.whereabouts is Whereabouts.AUTOSTASH:
+            still_open.add(key)
+        is_now_listed = left.whereabouts is Whereabouts.STASH and key in were_open
+        if left.last.at >= began or is_now_listed:
+            found.append(left)
+    notices.forget_key(agent, *(were_open - still_open))
+    notices.remember(agent, still_open - were_open)
+    return found
+
+
+def _has_moved_lines(store: Store, agent: str, since: float) -> bool:
+    """A single query, which spares most calls the search through all worktrees."""
+    entries = store.entries_naming(agent, since, time.time())
+    return any(stored.entry.moved or stored.entry.stashed for stored in entries)
+
+
+def _only_puts_aside(intent: Intent) -> bool:
+    """Does the line run ``git stash``, and no pop? Then its agent knows where the work is."""
+    pushes = False
+    for step in intent.steps:
+        for effect in step.effects:
+            if isinstance(effect, TakesStash):
+                return False
+            if isinstance(effect, Discards) and step.name.startswith("git stash"):
+                pushes = True
+    return pushes
+
+
+def _tell_holders(guard: Guard, history: RepositoryHistory, left: LeftWork) -> None:
+    """Queue a notice for each live agent whose work it is. `stash_wording` leaves out what it has heard."""
+    sessions = guard.sessions
+    for holder in filter(None, left.holders):
+        if not sessions.is_live_since(holder, left.last.at):
+            continue
+        notice = LinesLost(
+            root=left.root,
+            common_dir=history.common_dir,
+            history=history.store.folder,
+            entries=tuple(file.stored.id for file in left.of(holder).files),
+            writer=left.last.writer,
+            owners=(holder,),
+            view="stashed",
+        )
+        sessions.notices.post(sessions.listener(holder), notice)
+
+
+def _for_caller(repository: str, left: LeftWork, began: float) -> str:
+    """Say whose work is where, and how it comes back. '' if its stash entry is gone."""
+    work = " and ".join(_work_of(holder, left) for holder in left.holders)
+    if left.whereabouts is Whereabouts.CONFLICT:
+        whose = " and ".join(map(_whose, left.holders))
+        return (
+            f"synapse-git: This call left {work} in a conflict. "
+            f"Keep {whose} lines when you resolve it. {stashed_work.copy_in_stash(left)}"
+        )
+    advice = stashed_work.way_back(repository, left)
+    if not advice:
+        return ""
+    if left.last.at < began:
+        return f"synapse-git: Git has not applied the autostash, and has left {work} in the stash. {advice}"
+    return f"synapse-git: This call left {work} in the stash. {advice}"
+
+
+def _work_of(holder: str, left: LeftWork) -> str:
+    return f"{_whose(holder)} uncommitted edits in {stakes.paths(left.of(holder).paths)}"
+
+
+def _whose(holder: str) -> str:
+    return f"{texts.said(holder)}'s" if holder else "the user's"
 
 
 def other_branch(guard: Guard, run: HookRun) -> str:

@@ -33,7 +33,7 @@ def word(guard: Guard, reader: str, notice: kinds.Notice) -> Worded:
         case kinds.Remark():
             return Worded(notice.text)
         case kinds.LinesLost():
-            return Worded(loss_wording.word(guard, reader, notice))
+            return loss_wording.word(guard, reader, notice)
         case kinds.CommitsDropped():
             return Worded(commit_loss_reports.word(notice))
         case _ if os.path.lexists(f"{notice.root}/.git"):
