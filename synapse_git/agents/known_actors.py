@@ -1,13 +1,13 @@
-"""All actors of this machine: which of them has a name or a key, whether it has ended, and who waits for it."""
+"""All actors of this machine: which of them has a name or a key, whether it works, and who waits for it."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from enum import Enum, auto
 from functools import cached_property
 
-from synapse_git.agents import agent_names, running_calls
+from synapse_git.agents import agent_names, agent_tasks, running_calls
 from synapse_git.agents.actor import OVER, Actor
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import hub_process
@@ -27,15 +27,33 @@ class ActorState(Enum):
     ENDED = auto()
 
 
+class Activity(Enum):
+    """What an open session or subagent is doing."""
+
+    # It is in a turn, or no hook tells of its turns.
+    WORKING = auto()
+    # Its turn is over, but it will go on by itself: it waits for a claim, or another part of its session works.
+    WAITING = auto()
+    # Nothing happens before the person's next prompt.
+    IDLE = auto()
+
+
 class KnownActors:
     """Answers by name, where a subagent counts as its session. ``env`` leads to the hub's state directory.
 
     The hub passes its ``records``, which it keeps up to date. Others get the stored ones, read once at the first
-    question. That may raise `HubUnreachable`, for a newer format.
+    question. That may raise `HubUnreachable`, for a newer format. Only the hub knows subagents, and has ``waits``,
+    which tells whether a session waits for a claim.
     """
 
-    def __init__(self, env: Mapping[str, str], records: Mapping[str, Actor] | None = None) -> None:
+    def __init__(
+        self,
+        env: Mapping[str, str],
+        records: Mapping[str, Actor] | None = None,
+        waits: Callable[[str], bool] = lambda _: False,
+    ) -> None:
         self._env = env
+        self._waits = waits
         self._hubs_records = records
 
     def get(self, name: str) -> Actor | None:
@@ -66,6 +84,26 @@ class KnownActors:
         # A stored record may be outdated, since no hub may be running.
         is_over = actor.is_over() if self._hubs_records is None else actor.pid == OVER
         return ActorState.ENDED if is_over else ActorState.OPEN
+
+    def activity(self, name: str) -> Activity:
+        """Tell what an agent that has not ended is doing."""
+        session = name.partition(SUBAGENT)[0]
+        if self._is_at_work(session):
+            return Activity.WORKING if self.is_in_turn(name) else Activity.WAITING
+        return Activity.WAITING if self._waits(session) else Activity.IDLE
+
+    def is_in_turn(self, name: str) -> bool:
+        """Has this session or subagent a turn that has not ended? True if no hook tells of its turns."""
+        task = agent_tasks.of(self._env, name)
+        return task is None or task.working
+
+    def _is_at_work(self, session: str) -> bool:
+        """Is the session or one of its subagents in a turn? An error stops subagents too, although no hook says so."""
+        task = agent_tasks.of(self._env, session)
+        if task is None or task.working:
+            return True
+        subagents = [name for name in list(self._records) if agent_names.acts_for(session, name)]
+        return not task.failed and any(map(self.is_in_turn, subagents))
 
     def not_ended(self, names: Iterable[str]) -> list[str]:
         """Select the names under which somebody may still act."""

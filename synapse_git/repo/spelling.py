@@ -76,6 +76,8 @@ class Spelling:
             spelled["conflicts"] = [
                 one | {key: self.all(one[key]) for key in ("paths", "changed") if one.get(key)} for one in conflicts
             ]
+        if problem.get("unclaimed") and self._here:
+            spelled["unclaimed"] = self.all(problem["unclaimed"])
         # The hub's sentences name the first path that was refused: at their start or their end.
         first = conflicts[0].get("changed") if conflicts else problem.get("unclaimed")
         if first and "detail" in problem:

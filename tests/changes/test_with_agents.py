@@ -44,9 +44,14 @@ def test_the_reversal_of_a_turns_undo_is_told_although_earlier_lines_stayed(box,
 def test_an_undo_is_told_ends_claims_is_no_loss_and_can_be_reversed(box, repo, one):
     two = SimulatedAgent(box, repo, "s2")
     two.edit("src/b.py", "b", "two")
-    for line in ("undo claude-1", "undo you", "commit -m x --of claude-1", "undo claude-1 --agent claude-1"):
-        ended = two.run(f"synapse-git {line}", check=False).result
-        assert ended.code == 1 and "only its own" in ended.err
+    before = box.done("git", "diff")
+    for line in ("undo claude-1", "commit -m x --of claude-1", "undo claude-1 --agent claude-1"):
+        assert "NOT_OWNER" in two.run(f"synapse-git {line}", check=False).refusal
+        script = box.write("script.sh", f"synapse-git {line}", cwd=box.home)
+        ended = two.run(f"sh {script}", check=False).result
+        assert ended.code == 1 and "NOT_OWNER" in ended.err
+    assert not two.run("synapse-git undo you", check=False).ok
+    assert box.done("git", "diff") == before
     owners = box.done("synapse-git", "diff")
 
     told = box.done("synapse-git", "undo", "claude-1")

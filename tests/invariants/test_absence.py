@@ -15,8 +15,9 @@ from synapse_git.cli.common.context import Context
 from synapse_hub.core.commands import BindName, EndSessions, ExtendLeases
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.verdict import Question, Verdict
-from synapse_hub.guard.git import refusal_text
+from synapse_hub.guard.rules.model.facts import ChangeContext
 from synapse_hub.guard.work.git_operation import Operation
+from tests.hub.guard.git.refusals import refusal_of
 from tests.hub.services import FakeClock, Rig, running, take
 
 SECRET = hashlib.sha256(b"mine").hexdigest()
@@ -67,12 +68,12 @@ def test_a_session_tells_at_once(rig: Rig) -> None:
 @pytest.mark.parametrize(("agent", "known"), [("", True), ("CLAUDECODE", True), ("CLAUDE_CODE_CHILD_SESSION", False)])
 def test_a_person_is_told_how_to_take_it_away(agent: str, known: bool, capsys: pytest.CaptureFixture[str]) -> None:
     """That the holder is quiet is said to all, what to type to people; by hooks and by commands."""
-    around = refusal_text.Refused(Operation("commit", "", "git commit …"), ["a"], ["a"], by_agent=not known)
+    around = ChangeContext(Operation("commit", "", "git commit …"), ["a"], ["a"], by_agent=not known)
     held: dict[str, Any] = {"owner": "ana", "task_id": "my task", "paths": ["a"], "changed": ["a"], "worktree": "wt:1"}
     env = {"HOME": "/nowhere", agent: "1"}
     problem = {"reason": "SCOPE_CONFLICT", "detail": "", "conflicts": [held | {"quiet_s": 720.0}]}
     assert app._fail(Refused(problem), Context(env)) == EXIT_REFUSED
-    for text in (refusal_text.text(problem, around), capsys.readouterr().err):
+    for text in (refusal_of(problem, around), capsys.readouterr().err):
         assert "(no activity for 12 min)" in text
         assert ("synapse-git release -t 'my task' --force --reason WHY" in text) is known
-    assert "release" not in refusal_text.text(problem | {"conflicts": [held]}, around)
+    assert "release" not in refusal_of(problem | {"conflicts": [held]}, around)

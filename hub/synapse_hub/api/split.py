@@ -11,7 +11,6 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.undo import request as undo_request
-from synapse_git.changes.work.checkout_work import is_called
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
@@ -39,8 +38,6 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     roots = [os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(root))) for root in (body.root, body.worktree)]
     if not all(os.path.isabs(root) and "\0" not in root for root in roots) or not body.writer:
         raise Rejected("INVALID_REQUEST", "root and worktree must be absolute paths, and writer a name")
-    if body.agent and not is_called(body.writer, body.agent):
-        raise Rejected("NOT_OWNER", "an agent may move only its own changes")
     asked = undo_request.Request(body.writer, body.agent, ignores_names=body.force)
     try:
         outcome = await in_own_thread(host.splitting.split, roots[0], roots[1], asked)

@@ -165,8 +165,6 @@ def _root(given: WirePath) -> str:
 def _check_choice(body: UndoBody) -> None:
     if not body.writer:
         raise Rejected("INVALID_REQUEST", "writer must be a name")
-    if body.agent and (body.with_doubtful or body.with_corrections):
-        raise Rejected("NOT_OWNER", "only the user may undo what may be their edit")
     choices = sum(map(bool, (body.last, body.turn, body.turns, body.since)))
     if choices > 1 or min(body.turn, body.since) < 0 or min(body.turns, default=1) < 1:
         raise Rejected("INVALID_REQUEST", "give at most one of last, turn, turns and since. Turns are numbered from 1")

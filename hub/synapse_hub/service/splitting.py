@@ -7,12 +7,16 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
+from synapse_git.agents.consent import Degree
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo.request import Outcome, Request
+from synapse_git.changes.work import approved_work
+from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.isolation.split import moving
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.core.refusals import Rejected
 from synapse_hub.watch.histories import Histories
 
 
@@ -24,11 +28,21 @@ class Splitting(NamedTuple):
     after: Callable[[Checkout, Checkout, Request, Outcome, float], None]
 
     def split(self, root: str, worktree: str, request: Request) -> Outcome:
-        """Not for the event loop. Raises: SynapseError."""
+        """Not for the event loop. Raises: Rejected, SynapseError."""
         here, there, began = self.checkout_at(root), self.checkout_at(worktree), time.time()
         outcome = _split_in(self.histories, here, there, request)
         self.after(here, there, request, outcome, began)
         return outcome
+
+
+def _check_writer(here: Checkout, work: Work, request: Request, view: Viewpoint) -> None:
+    """An agent needs the person's approval to move changes that are not its to take. Raises: Rejected."""
+    if not request.actor or view.may_act_for(request.writer, here.outer.root):
+        return
+    work.take_handed(view)
+    paths = [file.path for file in work.files() if any(map(by(request.writer), file.owners))]
+    if not approved_work.is_approved(os.environ, request.actor, request.writer, Degree.EDIT, here.root, paths):
+        raise Rejected("NOT_OWNER", "an agent needs the user's approval to move another writer's changes")
 
 
 def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Request) -> Outcome:
@@ -44,6 +58,7 @@ def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Re
         target.sync(thorough=True)
         origin.sync(thorough=True)
         origin.check_stamps()
+        _check_writer(here, Work.of(origin.recorder), request, handed)
         try:
             return moving.move(
                 origin.recorder, target.recorder, request, handed, lambda reading: history.cause_of(origin, reading)

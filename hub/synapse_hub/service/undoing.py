@@ -2,28 +2,23 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from typing import NamedTuple
 
-from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.undo import approved_undos
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.held_lines import Targets
 from synapse_git.changes.undo.request import Outcome, Request
 from synapse_git.changes.undo_key import reasons, redoing, standing_undos
 from synapse_git.changes.undo_key.redo_request import Redone, RedoRequest
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.history.recording.recorder import CauseOf, Change, Recorder
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.core.refusals import Rejected
 from synapse_hub.service import undo_memory
 from synapse_hub.watch.histories import Histories
 
@@ -34,7 +29,7 @@ class Undoing(NamedTuple):
     ``checkout_at``: opens the checkout with that root. ``after``: is told of each undo, with the time before it.
     ``check_claims``: raises `Rejected` unless the agent may edit those files.
     ``check_removal``: the same, unless its command may remove the person's lines from them.
-    ``check_undo``, ``check_redo``: the same, unless the planned writes spare what has passed to other agents.
+    ``check_undo``, ``check_redo``: the same, unless it may take the lines that the planned writes take.
     ``after_redo``: is told of the changes that a redo has recorded.
     """
 
@@ -59,8 +54,6 @@ class Undoing(NamedTuple):
         ``check``: sees the checkout as the undo will, and stops it by raising. ``accepts``: see `undo.undo`.
         """
         here, began = self.checkout_at(root), time.time()
-        if not approved_undos.is_approved(os.environ, here.root, request):
-            _check_owner(here, request.actor, request.writer)
         with undo_memory.reporting_shortage() as before_writing:
             if request.actor and request.committed and not (request.dry_run or request.lists_changes):
                 with self._recording(here, "undo") as (recorder, cause_of):
@@ -90,12 +83,13 @@ class Undoing(NamedTuple):
         with undo_memory.reporting_shortage() as before_writing:
             with self._recording(here, "redo") as (recorder, _):
                 standing = standing_undos.named(standing_undos.find(recorder.store, recorder.id), request.id)
-            _check_owner(here, request.actor, standing.writer)
             # This may ask the owner of a team's project, so no lock is held.
             if request.actor and not request.dry_run:
                 self.check_claims(request.actor, here, standing.paths)
             require_yes = partial(self.check_removal, request.actor, here, "redo") if request.actor else None
-            check_targets = partial(self.check_redo, here, Request(standing.writer, request.actor))
+            check_targets = partial(
+                self.check_redo, here, Request(standing.writer, request.actor, dry_run=request.dry_run)
+            )
             with self._recording(here, "redo") as (recorder, cause_of):
                 redone, changes = redoing.redo(
                     recorder, request, cause_of, require_yes, check_targets=check_targets, before_writing=before_writing
@@ -123,11 +117,6 @@ class Undoing(NamedTuple):
             finally:
                 watched.version += 1
                 watched.wake()
-
-
-def _check_owner(here: Checkout, actor: str, writer: str) -> None:
-    if actor and not Viewpoint(KnownActors(os.environ), actor).may_act_for(writer, here.outer.root):
-        raise Rejected("NOT_OWNER", "an agent may undo or redo only its own changes, and those of an earlier session")
 
 
 def _log_undo(store: Store, request: Request, outcome: Outcome) -> None:

@@ -15,11 +15,12 @@ from msgspec.structs import replace
 
 from synapse_git.agents import agent_names, rights
 from synapse_git.agents.actor import OVER, Actor, ActorKind
-from synapse_git.agents.known_actors import ActorState, KnownActors
+from synapse_git.agents.known_actors import Activity, ActorState, KnownActors
 from synapse_git.agents.rights import Relation, Verb
 from synapse_git.history.lines.writers import Writer, Writers
 
 _TAKEN_ON = (Relation.OWN, Relation.PASSED)
+_BY_ACTIVITY = {Activity.WORKING: Relation.WORKING, Activity.WAITING: Relation.WAITING, Activity.IDLE: Relation.IDLE}
 
 
 class Viewpoint:
@@ -33,15 +34,16 @@ class Viewpoint:
         self, actors: KnownActors, agent: str = "", named: Collection[str] = (), givers: Collection[str] = ()
     ) -> None:
         self._actors = actors
-        self._agent = agent
+        self.agent = agent
         self._named = {agent, *named} - {""}
         self._givers = givers
+        self._open_relations: dict[str, Relation] = {}
 
     def relation(self, writer: Writer) -> Relation:
         """Find the row for a line. Of several candidates the best protected counts. Doubt is the caller's matter."""
         holders = self._holders(writer)
-        found = max(map(self.relation_to, holders), key=lambda row: row.value, default=Relation.PERSONS)
-        is_received = holders != writer.agents and agent_names.related(holders[0], self._agent)
+        found = max(map(self.relation_to, holders), default=Relation.PERSONS)
+        is_received = holders != writer.agents and agent_names.related(holders[0], self.agent)
         if is_received or (found is Relation.OWN and self._is_from_before_run(writer)):
             return Relation.PASSED
         return found
@@ -50,14 +52,13 @@ class Viewpoint:
         """Find the row for the lines that the agent ``name`` has now."""
         me, other = self._me, self._actors.get(name)
         is_own_run = me.kind is ActorKind.WORKER and name == me.run_name
-        if is_own_run or agent_names.related(name, self._agent):
+        if is_own_run or agent_names.related(name, self.agent):
             return Relation.OWN
-        if self._actors.state(name) is ActorState.OPEN:
-            is_waiting = any(agent_names.related(name, starter) for starter in self._starters)
-            return Relation.STARTER if is_waiting else Relation.LIVE
-        if other and other.parent and other.parent in (me.key, self._agent):
+        if self.is_open(name):
+            return self._relation_to_open(name)
+        if other and other.parent and other.parent in (me.key, self.agent):
             return Relation.PASSED
-        if not self._actors.get(self._agent) or not self._actors.has_preceded(name, me):
+        if not self._actors.get(self.agent) or not self._actors.has_preceded(name, me):
             return Relation.PERSONS
         if other and me.has_task_of(other):
             return Relation.OWN
@@ -65,12 +66,16 @@ class Viewpoint:
             return Relation.PASSED
         return Relation.LEFT_OVER
 
+    def is_open(self, name: str) -> bool:
+        """Check whether the session of this agent has not ended."""
+        return self._actors.state(name) is ActorState.OPEN
+
     def may_act_for(self, name: str, root: str) -> bool:
         """May the agent name this writer in `commit`, `undo` and `redo`, in the checkout at ``root``?"""
-        if agent_names.related(name, self._agent):
-            return not agent_names.acts_for(name, self._agent)  # a subagent does not speak for its session
+        if agent_names.related(name, self.agent):
+            return not agent_names.acts_for(name, self.agent)  # a subagent does not speak for its session
         works_there = os.path.realpath(root) in map(os.path.realpath, (*self._me.places, *self._me.made))
-        return works_there and rights.allows(self.relation_to(name), Verb.REMOVE_BY_NAME)
+        return works_there and rights.allows(self.relation_to(name), Verb.TAKE)
 
     def successor(self, writer: Writer) -> str:
         """Name the agent that has this writer's change now; '' if it is still the writer's."""
@@ -81,7 +86,7 @@ class Viewpoint:
         if self._named and not writer.is_doubtful and writer.how != "git":
             if run := self._named_run(writer, holders):
                 return run
-            if self._agent and all(map(self._is_predecessor, holders)):
+            if self.agent and all(map(self._is_predecessor, holders)):
                 return self._me.name
         return holders[0] if holders != writer.agents else ""
 
@@ -100,13 +105,22 @@ class Viewpoint:
         owners = set()
         for owner in self.writers(writers):
             is_lent = not owner.is_doubtful and any(map(self._lends_lines, owner.agents))
-            owners.add(Writer((self._agent,)) if is_lent else owner)
+            owners.add(Writer((self.agent,)) if is_lent else owner)
         return frozenset(owners)
+
+    def _relation_to_open(self, name: str) -> Relation:
+        """The answer is kept, so that one check sees an agent in one state, and reads that state once."""
+        if name not in self._open_relations:
+            if any(agent_names.related(name, starter) for starter in self._starters):
+                self._open_relations[name] = Relation.STARTER
+            else:
+                self._open_relations[name] = _BY_ACTIVITY[self._actors.activity(name)]
+        return self._open_relations[name]
 
     def _holders(self, writer: Writer) -> tuple[str, ...]:
         """To an agent outside a loop, the lines of its ended passes belong to the pass that runs now."""
         marked = self._marked_holders(writer)
-        if not self._agent or len(marked) != 1 or writer.is_doubtful or writer.how == "git":
+        if not self.agent or len(marked) != 1 or writer.is_doubtful or writer.how == "git":
             return marked
         earlier = self._actors.get(marked[0])
         # A worker's lines stay with its run, although other runs may use the same prompt.
@@ -141,19 +155,19 @@ class Viewpoint:
     def _is_from_before_run(self, writer: Writer) -> bool:
         """Has an earlier try written it before its session was resumed inside the run?"""
         run = self._me.run_name
-        return bool(run) and run not in (*writer.awaited_by, *writer.agents) and not writer.may_be(self._agent)
+        return bool(run) and run not in (*writer.awaited_by, *writer.agents) and not writer.may_be(self.agent)
 
     def _is_predecessor(self, name: str) -> bool:
-        return not agent_names.related(name, self._agent) and self.relation_to(name) in _TAKEN_ON
+        return not agent_names.related(name, self.agent) and self.relation_to(name) in _TAKEN_ON
 
     def _lends_lines(self, name: str) -> bool:
         relation = self.relation_to(name)
-        return relation in (Relation.STARTER, Relation.LIVE) and rights.allows(relation, Verb.EDIT)
+        return relation.is_live and rights.allows(relation, Verb.EDIT)
 
     @cached_property
     def _me(self) -> Actor:
-        return self._actors.get(self._agent) or Actor(self._agent)
+        return self._actors.get(self.agent) or Actor(self.agent)
 
     @cached_property
     def _starters(self) -> list[str]:
-        return self._actors.starters(self._agent)
+        return self._actors.starters(self.agent)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, get_args
 
 from synapse_git.history.storage.store import Store
 
@@ -15,6 +15,7 @@ class Maker(NamedTuple):
 
     ``at``: when it was recorded, in Unix seconds. ``name``: what the maker went by; a person may have chosen one.
     ``has_persons_work``: an agent's commit includes changes that the person wrote, or that an ended session left.
+    ``passed_to``: the key of the session that has taken over the maker's task, as in `Writer.passed_to`.
     """
 
     agent: str
@@ -22,10 +23,11 @@ class Maker(NamedTuple):
     at: float = 0.0
     name: str = ""
     has_persons_work: bool = False
+    passed_to: str = ""
 
 
 def record(store: Store, kind: Kind, key: str, maker: Maker) -> None:
-    store.put_fact(kind, key, json.dumps(maker._asdict()).encode())
+    store.put_fact(kind, key, _encode(maker))
 
 
 def of(store: Store, kind: Kind, key: str) -> Maker | None:
@@ -33,6 +35,17 @@ def of(store: Store, kind: Kind, key: str) -> Maker | None:
     if raw is None:
         return None
     return _decode(raw)
+
+
+def pass_on(store: Store, giver: str, giver_key: str, successor_key: str) -> None:
+    """Mark as the successor's what the session ``giver`` has made, and what was passed to it."""
+    with store.transaction():
+        for kind in get_args(Kind):
+            for key, raw in store.facts(kind).items():
+                maker = _decode(raw)
+                is_made = maker.agent.partition("/")[0] == giver and giver_key in (maker.session, giver)
+                if maker.passed_to == giver_key or (is_made and not maker.passed_to):
+                    store.change_fact(kind, key, _encode(maker._replace(passed_to=successor_key)))
 
 
 def commits_since(store: Store, since: float) -> dict[str, Maker]:
@@ -43,6 +56,10 @@ def commits_since(store: Store, since: float) -> dict[str, Maker]:
         if maker.at >= since:  # a fact is written again when its maker is renamed
             made.append((commit, maker))
     return dict(sorted(made, key=lambda pair: pair[1].at))
+
+
+def _encode(maker: Maker) -> bytes:
+    return json.dumps(maker._asdict()).encode()
 
 
 def _decode(raw: bytes) -> Maker:

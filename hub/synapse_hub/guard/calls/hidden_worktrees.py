@@ -16,8 +16,8 @@ from synapse_git.base import files, layout
 from synapse_git.base.bounded import trim
 from synapse_git.repo import checkout
 from synapse_hub.guard.calls.intent.call_intent import read_intent
+from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment, Spawn
-from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.shell import parser
 
 _MAX_SUBAGENTS = 1000
@@ -96,12 +96,11 @@ class HiddenWorktrees:
 
 
 def require_directory(event: AgentEvent) -> None:
-    """Refuse a command that may write, if `locate` could not tell where. Raises: Objection, TooComplex."""
+    """Refuse a command that may write, if `locate` could not tell where. Raises: Denied, TooComplex."""
     if _needs_directory(event):
-        raise Objection(
-            "Qwen Code does not say in which of its worktrees you work, so this command cannot be checked.\n"
-            "Repeat it once with the absolute path of your working directory in front:  cd /PATH && COMMAND"
-        )
+        reason = "Qwen Code does not say in which of its worktrees you work, so this command cannot be checked."
+        way = "Repeat it once with the absolute path of your working directory in front:  cd /PATH && COMMAND"
+        raise Denied(Explanation(reason, (way,)))
 
 
 def _needs_directory(event: AgentEvent) -> bool:

@@ -15,7 +15,7 @@ from synapse_hub.guard.calls.records import command_processes
 from synapse_hub.guard.calls.records.command_processes import CommandProcesses
 from synapse_hub.guard.calls.records.history_record import stored_calls
 from synapse_hub.guard.calls.tool_call import CallStages, ToolCall
-from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 from synapse_hub.watch import other_processes
@@ -59,7 +59,7 @@ class OpenCalls:
             trim(self._calls, _MAX_CALLS)
         try:
             return call.begin(run)
-        except Objection:
+        except Denied:
             if not is_repeated:
                 self._drop(call)
             raise

@@ -12,7 +12,7 @@ from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.work.adoption import TakenOver
 from synapse_git.changes.work.checkout_work import Work, by, is_called
-from synapse_git.history.storage import activity, turn_ends
+from synapse_git.history.storage import activity, makers, turn_ends
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
@@ -54,12 +54,14 @@ class Takeovers:
         self._consent.check_takeover(actor, name)
         successor, env = top(actor), self._sessions.env
         task = agent_tasks.of(env, name)  # once its claims are gone, an ended session may be forgotten
+        giver_key = self._sessions.actors.key_of(name)
         held = self._held(here, name)
         moved, freed = self._move_claims(here, name, successor)
         files = self._handoffs.pass_lines(here, name, successor)
         store = self._histories.of(here).store
         if not held and not files:
             self._check_place(here, store, name, successor)
+        makers.pass_on(store, name, giver_key, self._sessions.actors.key_of(successor))
         turn_ends.resume(store, name)  # its error no longer needs the person
         if files:
             activity.record(store, activity.Action.ADOPTION, actor, files, writer=name, to=successor)

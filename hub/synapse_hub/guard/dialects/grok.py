@@ -68,7 +68,7 @@ class Grok(ClaudeShaped):
         return found
 
     def deny(self, reason: str) -> dict[str, Any]:
-        return super().deny(short_denials.shorten(reason, self.max_reason))
+        return super().deny(short_denials.clip(reason, self.max_reason))
 
 
 def _start_of_input(start: str) -> dict[str, Any]:

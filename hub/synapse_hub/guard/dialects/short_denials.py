@@ -2,87 +2,48 @@
 
 from __future__ import annotations
 
-import re
-import shlex
+from typing import NamedTuple
 
-from synapse_git.agents.pending_calls import BY_ALLOW
+from synapse_hub.guard.denial import Explanation
 
-SEE_NEXT_RESULT = "To read what you can do, run any command, such as:  true"
-"""Stands for a remedy that is too long. The caller then sends the whole denial as a notice."""
-
-_SHORT_ALLOW = "The user can type `synapse-git allow` in another terminal; then repeat the call."
-_MIN_CAUSE_CHARACTERS = 90
-_COMMAND = re.compile(r":\s\s|: (?:synapse-)?git ")
-_SENTENCE_END = re.compile(r"(?<=\.) (?=[A-Z])")
-_REASON_CODE = re.compile(r" \([A-Z]+_[A-Z_]+\)")
+_SEE_NEXT_RESULT = "To read what you can do, run any command, such as:  true"
+_MIN_REASON_CHARACTERS = 90
 
 
-def shorten(denial: str, limit: int) -> str:
-    """The cause, and as many whole remedies as fit into ``limit`` characters."""
-    if len(denial) <= limit:
-        return denial
-    cause, *advice = _statements(denial)
-    code = ""
-    if found := _REASON_CODE.search(denial):
-        code = found[0]
-        cause = cause.replace(code, "")
-    ending = []
-    if BY_ALLOW in advice:
-        advice.remove(BY_ALLOW)
-        ending.append(_SHORT_ALLOW)
+class ShortDenial(NamedTuple):
+    """``lacks_remedy``: no way on has fitted, so the caller has to send the whole denial as a notice."""
 
+    text: str
+    lacks_remedy: bool = False
+
+
+def shorten(denial: Explanation, limit: int) -> ShortDenial:
+    """Keep the reason, the way to an approval, and as many whole remedies as fit into ``limit`` characters."""
+    if len(denial.text()) <= limit:
+        return ShortDenial(denial.text())
+    code = f" ({denial.code})" if denial.code else ""
+    ending = [denial.approval.brief] if denial.approval else []
+    remedies = denial._replace(approval=None).best_ways()
+    cause = "\n".join([denial.reason, *denial.details])
     room = limit - len(code) - _length(ending)
-    remedies = _from_first_command(advice)
     kept: list[str] = []
     for remedy in remedies:
-        # Only the first remedy is worth a part of the cause.
-        for_cause = len(cause) if kept else min(len(cause), _MIN_CAUSE_CHARACTERS)
-        if for_cause + _length([*kept, remedy]) > room:
+        # Only the first remedy is worth a part of the reason.
+        for_reason = len(cause) if kept else min(len(cause), _MIN_REASON_CHARACTERS)
+        if for_reason + _length([*kept, remedy]) > room:
             break  # a later step may depend on this one
         kept.append(remedy)
-    has_command = any(map(_COMMAND.search, remedies))
-    if not kept and (has_command or not ending):
-        kept.append(SEE_NEXT_RESULT)
-    return "\n".join([_clip(cause, room - _length(kept)) + code, *kept, *ending])
+    lacks_remedy = not kept and (bool(remedies) or not ending)
+    if lacks_remedy:
+        kept.append(_SEE_NEXT_RESULT)
+    reason = clip(cause, room - _length(kept))
+    return ShortDenial("\n".join([reason + code, *kept, *ending]), lacks_remedy)
 
 
-def _statements(denial: str) -> list[str]:
-    """The sentences of the first line, and the other lines. Indented commands stay with their introduction."""
-    first, *lines = denial.split("\n")
-    command = _COMMAND.search(first)
-    prose_end = command.start() if command else len(first)
-    statements = _SENTENCE_END.split(first[:prose_end])
-    statements[-1] += first[prose_end:]
-    for line in lines:
-        if line.startswith(" ") or _has_open_quote(statements[-1]):
-            statements[-1] += f"\n{line}"
-        else:
-            statements.append(line)
-    return statements
-
-
-def _has_open_quote(statement: str) -> bool:
-    """Does its command go on in the next line, as with a long commit message?"""
-    command = _COMMAND.search(statement)
-    if not command or not statement[command.end() :].lstrip().startswith(("git ", "synapse-git ")):
-        return False
-    try:
-        shlex.split(statement[command.end() :])
-    except ValueError:
-        return True
-    return False
-
-
-def _from_first_command(advice: list[str]) -> list[str]:
-    for index, statement in enumerate(advice):
-        if _COMMAND.search(statement):
-            return advice[index:]
-    return advice
+def clip(text: str, limit: int) -> str:
+    """Cut ``text`` to ``limit`` characters, and mark the cut."""
+    return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
 def _length(lines: list[str]) -> int:
     return sum(len(line) + 1 for line in lines)
-
-
-def _clip(text: str, limit: int) -> str:
-    return text if len(text) <= limit else text[: limit - 1] + "…"

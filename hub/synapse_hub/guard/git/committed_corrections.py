@@ -12,7 +12,8 @@ from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import index_entries
-from synapse_hub.guard.rules.model.facts import PERSON, Commit
+from synapse_hub.guard.rules.model.facts import Commit
+from synapse_hub.guard.rules.model.owners import PERSON
 from synapse_hub.guard.rules.model.scene import Scene
 
 _MAX_FILES = 20

@@ -16,10 +16,11 @@ from synapse_hub.checkouts.changed_paths import Changed, Paths
 from synapse_hub.core.claim import comparable, tree_key
 from synapse_hub.guard.claims.checks import Action, ProposedChange
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.git import refusal_text, running_commit
+from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.git import running_commit
 from synapse_hub.guard.git.change_checks import override_reason
-from synapse_hub.guard.objection import Objection
 from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
@@ -36,7 +37,7 @@ class EarlierWorkCheck:
         self._overridden_pid = 0
 
     def check(self, hook: HookCall, author: Author, here: Checkout) -> None:
-        """Raises: Objection, SynapseError."""
+        """Raises: Denied, SynapseError."""
         sessions = self._guard.sessions
         if not author.session or author.picks_writers or sessions.has_hooks(author.name):
             return
@@ -57,9 +58,9 @@ class EarlierWorkCheck:
             return
         if not (reason := override_reason(hook.env)):
             own = [path for path in staged if path not in swept]
-            text = _refusal(author.name, here, swept, own, running_commit.options(hook))
-            self._log.refusal(author.name, here, Action.COMMIT, text)
-            raise Objection(text, is_logged=True)
+            refusal = _refusal(author.name, here, swept, own, running_commit.options(hook))
+            self._log.refusal(author.name, here, Action.COMMIT, refusal.reason)
+            raise Denied(refusal, is_logged=True)
         if self._overridden_pid != hook.pid:
             change = ProposedChange(author, here, guard_settings.of(here), Action.COMMIT, Changed(swept, swept), True)
             self._log.override(change, reason)
@@ -77,11 +78,15 @@ class EarlierWorkCheck:
         return [*rest.values()]
 
 
-def _refusal(agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str], options: CommitOptions) -> str:
+def _refusal(
+    agent: str, here: Checkout, swept: Sequence[str], own: Sequence[str], options: CommitOptions
+) -> Explanation:
     named, root = texts.few([*map(repo_paths.show, swept)], _MAX_NAMED_FILES), texts.shell(here.root)
-    lines = [f"this commit has changes that were uncommitted before {texts.said(agent)} was started: {named}"]
+    reason = f"this commit has changes that were uncommitted before {texts.said(agent)} was started: {named}"
+    ways = []
     if own:
-        commit = refusal_text.git_commit(f"git -C {root} --literal-pathspecs", options)
-        lines.append(f"Commit only the rest:  {commit} -- {refusal_text.typed(own)}")
-    claim = f"synapse-git -C {root} claim -t earlier-work -- {refusal_text.typed(swept)}"
-    return "\n".join([*lines, f"If they are yours, or you were asked to commit them, claim them first:  {claim}"])
+        commit = git_changes.git_commit(f"git -C {root} --literal-pathspecs", options)
+        ways.append(f"Commit only the rest:  {commit} -- {git_changes.typed(own)}")
+    claim = f"synapse-git -C {root} claim -t earlier-work -- {git_changes.typed(swept)}"
+    ways.append(f"If they are yours, or you were asked to commit them, claim them first:  {claim}")
+    return Explanation(reason, tuple(ways))

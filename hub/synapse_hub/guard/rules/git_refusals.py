@@ -5,10 +5,13 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from synapse_git.agents import rights
+from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths
-from synapse_git.repo import refs
+from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model import pathspecs
+from synapse_hub.guard.rules.model.facts import Correction
 from synapse_hub.guard.rules.model.scene import Scene, listed_paths
 from synapse_hub.guard.shell.model.effects import (
     Commits,
@@ -18,6 +21,7 @@ from synapse_hub.guard.shell.model.effects import (
     ForgetsMerge,
     Keeps,
     MovesBranch,
+    MovesHead,
     PrunesWorktrees,
     Pushes,
     Removes,
@@ -30,13 +34,28 @@ from synapse_hub.guard.shell.model.effects import (
 )
 from synapse_hub.guard.work.git_operation import in_steps
 
+_OTHERS = tuple(relation for relation in Relation if relation not in (Relation.OWN, Relation.GIT))
 _STOPPED = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD")
 # These leave the files, the index and operations in progress as they are.
 _BESIDE_THE_POINT = (MovesBranch, ForcePushes, Pushes, PrunesWorktrees, Signals, Keeps, Configures, Requires)
 
 
-def is_certain(scene: Scene, step: Step) -> bool:
-    """Also after the earlier steps of the command line. Raises: CheckoutError."""
+def correction(scene: Scene, step: Step) -> Correction | None:
+    """What the step has to add so that Git runs it; None unless Git is certain to refuse. Raises: CheckoutError."""
+    if _fails_requirement(scene, step):
+        option = "--autostash" if Requires("clean checkout") in step.effects else "--force"
+    elif move := _move_over_agents_file(scene, step):
+        option = "--autostash" if move.how == "pull" else "--merge"
+    else:
+        return None
+    words = tuple(word for word in step.words if word is not None)
+    if not words or words != step.words or "--" in words:
+        return Correction(option)
+    return Correction(option, (*words, option))
+
+
+def _fails_requirement(scene: Scene, step: Step) -> bool:
+    """Does the state that the step `Requires` not hold, also after the earlier steps of the command line?"""
     required = next((effect for effect in step.effects if isinstance(effect, Requires)), None)
     if not required or any(isinstance(one, Discards) and one.source == "stash" for one in step.effects):
         return False
@@ -47,11 +66,33 @@ def is_certain(scene: Scene, step: Step) -> bool:
         return False
     if required.state == "operation":
         return not in_steps(here.git_dir) and not any(refs.exists(here.git_dir, name) for name in _STOPPED)
-    if not scene.files_of(here, "person", "inherited", "sibling", "background", "either"):
+    if not scene.files_of(here, *_OTHERS):
         return False  # saves a `git status`
     obstacles = _obstacles(here, required)
     paths = pathspecs.matching(here, directory, required.pathspecs, obstacles)
     return bool({*paths} - _cleared(scene, here, obstacles))
+
+
+def _move_over_agents_file(scene: Scene, step: Step) -> MovesHead | None:
+    """The switch or pull of this step, if it would overwrite a file that another agent has changed."""
+    move = next((effect for effect in step.effects if isinstance(effect, MovesHead)), None)
+    if not move or not step.words or any(isinstance(effect, Discards) for effect in step.effects):
+        return None
+    is_plain_switch = move.how in ("switch", "new branch") and move.checks_files and not move.merges
+    here = scene.checkout(step.directory) if step.directory else None
+    if not here or not (is_plain_switch or move.how == "pull") or not all(map(_is_foreseeable, scene.earlier)):
+        return None
+    changed = scene.files_of(here, *rights.LIVE)
+    target = git.commit_id(here.root, move.target) if changed and move.target else ""
+    if not target or not refs.head(here.git_dir):
+        return None
+    span = f"HEAD..{target}" if is_plain_switch else f"HEAD...{target}"
+    brought = git.output(
+        here.root, "diff", "--name-only", "-z", "--no-renames", "--no-relative", span, "--", ok=(0, 128)
+    )
+    obstacles = _obstacles(here, Requires("clean checkout"))
+    in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(brought.split("\0"))
+    return move if in_the_way - _cleared(scene, here, obstacles) else None
 
 
 def _is_foreseeable(step: Step) -> bool:

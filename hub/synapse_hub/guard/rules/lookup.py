@@ -1,4 +1,4 @@
-"""From the effects of one step to the facts that `decision` needs. Harmless and unknown effects start no Git."""
+"""From the effects of one step to the facts that `verdicts` needs. Harmless and unknown effects start no Git."""
 
 from __future__ import annotations
 
@@ -9,11 +9,21 @@ from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import git_refusals, process_lookups
-from synapse_hub.guard.rules.branches import landing_lookups, push_lookups, ref_lookups
+from synapse_hub.guard.rules.branches import forced_pushes, landing_lookups, push_lookups, ref_lookups
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.rules.files import commit_lookups, file_lookups, git_dir_lookups, other_repositories
 from synapse_hub.guard.rules.head import unbranched_commits
-from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, Finding, Operation, Privileged, Setting, Stash
+from synapse_hub.guard.rules.model.facts import (
+    DroppedCommits,
+    Fact,
+    Finding,
+    Operation,
+    Place,
+    Privileged,
+    Rewind,
+    Setting,
+    Stash,
+)
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.stash import stash_lookups
 from synapse_hub.guard.shell.model.effects import (
@@ -53,12 +63,13 @@ from synapse_hub.guard.work.git_operation import rebase_key
 
 def findings(scene: Scene, step: Step) -> list[Finding]:
     """``step`` is settled by `resolve`. Raises: CheckoutError."""
-    futile = git_refusals.is_certain(scene, step)
+    correction = git_refusals.correction(scene, step)
+    futile = correction is not None
     scene.git_refuses |= futile
     if futile and Requires("operation") in step.effects:
         return []  # there is nothing to abort
     scene.current = step
-    found = [Finding(step.name, fact, futile) for effect in step.effects for fact in _facts(scene, step, effect)]
+    found = [Finding(step.name, fact, correction) for effect in step.effects for fact in _facts(scene, step, effect)]
     if not futile:
         scene.earlier.append(step)
     return found
@@ -99,8 +110,8 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
 def _with_place(scene: Scene, here: Checkout, fact: Fact) -> Fact:
     """Name the checkout for advice that has no paths, and so needs ``-C`` only from outside."""
     is_at_home = scene.home is not None and scene.home.root == here.root
-    if not is_at_home and isinstance(fact, Stash | DroppedCommits | Operation | Setting):
-        return replace(fact, place=scene.place(here))
+    if isinstance(fact, Stash | DroppedCommits | Operation | Setting | Rewind):
+        return replace(fact, place=Place(here.root, is_at_home, scene.agent))
     return fact
 
 
@@ -131,7 +142,7 @@ def _in_checkout(  # noqa: C901 - one case for each effect
         case MovesBranch():
             yield from ref_lookups.branch_moved(scene, here, effect)
         case ForcePushes():
-            yield from ref_lookups.pushed(scene, here, effect)
+            yield from forced_pushes.pushed(scene, here, effect)
         case TakesStash():
             yield from stash_lookups.taken(scene, here, effect)
         case Configures():

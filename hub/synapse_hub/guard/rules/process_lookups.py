@@ -25,15 +25,17 @@ def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[Signall
     if not scene.home and not scene.sessions.places_of(caller):
         return  # the session has never worked in a guarded checkout
     live = [session for session in scene.sessions.known() if not session.is_over()]
+    programs = {session.pid for session in live}
     foreign, own = [], []
     for process in process_search.targets(effect, directory):
         with suppress(psutil.Error, OSError):
             if process.pid == os.getpid():
-                foreign.append(ForeignProcess(process.pid, process.name(), agent=""))
+                foreign.append(ForeignProcess(process.pid, process.name(), holder=None, is_program=True))
             elif process.status() != psutil.STATUS_ZOMBIE:
                 owners = _owners(process, live, caller)
                 if owners and caller not in owners:
-                    foreign.append(ForeignProcess(process.pid, process.name(), min(owners)))
+                    holder = max(map(scene.holder, owners))
+                    foreign.append(ForeignProcess(process.pid, process.name(), holder, process.pid in programs))
                 elif owners == {caller} and process.pid != scene.sessions.pid_of(scene.agent) and not _is_hook(process):
                     own.append(process.pid)
     yield SignalledProcesses(tuple(foreign), tuple(own))

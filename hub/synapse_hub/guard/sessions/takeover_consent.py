@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 
 from synapse_git.agents import agent_tasks, pending_calls
-from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.agents.consent import Stake, Topic
 from synapse_git.agents.programs import program_of
 from synapse_git.base import texts
@@ -33,7 +32,8 @@ class TakeoverConsent:
         if name != top(name) or name == top(actor) or not (task or sessions.get(name)):
             detail = f"{shown} is not another agent's session on this machine"
             raise Rejected("NOT_OWNER", detail, "To see the sessions: synapse-git status")
-        if self._is_working(name, task):
+        members = (name, *sessions.subagents_of(name))
+        if self._is_open(name) and not all(map(sessions.lets_others_build_on, members)):
             fix = "Leave its task to it. If it is stuck, ask the user to interrupt or close it, and then try again"
             raise Rejected("NOT_OWNER", f"{shown} is still working", fix)
         # A failed turn is not enough: a passing server error looks like a usage limit.
@@ -62,17 +62,6 @@ class TakeoverConsent:
             taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
             question = f"{texts.said(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
             self._require_yes(actor, Stake(question, Topic.TASK))
-
-    def _is_working(self, name: str, task: AgentTask | None) -> bool:
-        """An error stops subagents too, although no hook may say so."""
-        if not self._is_open(name):
-            return False
-        if task is None or task.working:
-            return True
-        if task.failed:
-            return False
-        states = [agent_tasks.of(self._sessions.env, subagent) for subagent in self._sessions.subagents_of(name)]
-        return any(state.working for state in filter(None, states))
 
     def _is_open(self, name: str) -> bool:
         session = self._sessions.get(name)

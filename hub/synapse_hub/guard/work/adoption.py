@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from synapse_git.agents import agent_names, agent_tasks
+from collections.abc import Callable
+
+from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.changes.work.adoption import Outcome, Request
 from synapse_git.changes.work.checkout_work import by, matches
@@ -11,7 +13,6 @@ from synapse_git.history.lines.writers import PERSON, YOU, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import FileSet
-from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
@@ -19,8 +20,14 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 _ADOPTED = "adopted"
 
 
-def adopt(sessions: Sessions, watched: WatchedCheckout, request: Request) -> Outcome:
-    """Raises: Rejected, if the actor may take none of the lines; CheckoutError."""
+def adopt(
+    sessions: Sessions, watched: WatchedCheckout, request: Request, check: Callable[[dict[str, list[Writer]]], None]
+) -> Outcome:
+    """Give the lines to their new writer. Raises: CheckoutError, and what ``check`` raises.
+
+    ``check``: gets the writers by file, if an agent may take none of them by itself. If it returns, the person has
+    approved, and the lines change hands as if the person had run the command.
+    """
     is_writers, recorder = by(request.writer), watched.recorder
     handed = Viewpoint(sessions.actors, named=[request.writer])
 
@@ -41,7 +48,9 @@ def adopt(sessions: Sessions, watched: WatchedCheckout, request: Request) -> Out
         adopted = [path for path, some in owners.items() if any(successors[owner] for owner in some)]
         left = [path for path, some in owners.items() if not all(successors[owner] for owner in some)]
         if left and not adopted:
-            raise _refusal(watched.root, request)
+            check({path: owners[path] for path in left})
+            successors = dict.fromkeys(successors, _as_the_person_says(request))
+            adopted, left = left, []
         relabel.files(recorder.store, recorder.id, adopted, lambda owner: successors.get(owner) or owner)
         watched.version += 1
     watched.wake()
@@ -57,7 +66,9 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
     What an agent adopts stays marked, so that discarding it gets the verdict that it got before.
     """
     if not request.actor:
-        return PERSON if request.receiver == YOU else Writer((request.receiver,))
+        return _as_the_person_says(request)
+    if request.receiver != request.actor:
+        return None
     successor = sessions.handed(request.actor).successor(owner)
     if successor not in ("", request.actor, top(request.actor)):
         owner = Writer((successor,))
@@ -67,26 +78,13 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
         return None
     if sessions.is_left_over(owner.agents, request.actor):
         return Writer((request.actor,), inherited=_ADOPTED)
-    if owner.is_uncertain or (owner.is_guess and not any(_is_working(sessions, name) for name in owner.agents)):
+    if owner.is_uncertain or (owner.is_guess and all(map(sessions.lets_others_build_on, owner.agents))):
         return Writer((request.actor,), inherited=_ADOPTED, adopted_from=owner.agents)
     return None
 
 
-def _is_working(sessions: Sessions, agent: str) -> bool:
-    """An agent whose turns no hook reports counts as working while it lives."""
-    task = agent_tasks.of(sessions.env, agent)
-    return sessions.is_live(agent) and (task is None or task.working)
-
-
-def _refusal(root: str, request: Request) -> Rejected:
-    whose = "the user's" if request.writer == YOU else f"{texts.said(request.writer)}'s"
-    detail = (
-        f"those lines are {whose}. An agent may adopt only what an earlier session has left, "
-        "what one of several agents wrote, and what changed while a command of a now idle agent ran"
-    )
-    if request.writer.endswith(f" or {YOU}"):
-        detail = "those lines may be the user's edits"
-    return Rejected("NOT_OWNER", detail, f"If they are yours, ask the user to run: {users_command(root, request)}")
+def _as_the_person_says(request: Request) -> Writer:
+    return PERSON if request.receiver == YOU else Writer((request.receiver,))
 
 
 def users_command(root: str, request: Request) -> str:

@@ -25,7 +25,7 @@ class Made(NamedTuple):
     """``agent``: who has it now, '' for the person. ``by_session``: a session made it, before the Unix time ``at``.
 
     ``name``: what its maker went by. A subagent's name stays when its session takes over.
-    ``has_persons_work``: as in `Maker`.
+    ``has_persons_work``: as in `Maker`. ``successor``: the open session to which it has passed, if there is one.
     """
 
     agent: str = ""
@@ -33,6 +33,7 @@ class Made(NamedTuple):
     at: float = 0.0
     name: str = ""
     has_persons_work: bool = False
+    successor: str = ""
 
 
 class Authorship:
@@ -80,7 +81,11 @@ class Authorship:
         if maker is None:
             return Made()
         owner = self._sessions.owner_of(maker.agent, maker.session)
-        return Made(owner, agent_names.is_session(top(maker.agent)), maker.at, maker.name, maker.has_persons_work)
+        made = Made(owner, agent_names.is_session(top(maker.agent)), maker.at, maker.name, maker.has_persons_work)
+        successor = self._sessions.actors.name_of(maker.passed_to) if maker.passed_to else ""
+        if successor and self._sessions.is_live(successor):
+            return made._replace(successor=successor)
+        return made
 
     def first_made_at(self, here: Checkout, agent: str) -> float:
         """When ``agent`` made its first commit, stash entry or rebase, in Unix seconds; infinity if it has none."""

@@ -93,8 +93,7 @@ class Succession:
                 self._ends.end(one.name)
 
     def _is_idle(self, session: str) -> bool:
-        task = agent_tasks.of(self._sessions.env, session)
-        return task is not None and not task.working and not self._sessions.subagents_of(session)
+        return not self._sessions.actors.is_in_turn(session) and not self._sessions.subagents_of(session)
 
     def _forked_from(self, event: AgentEvent, process: int, home: Checkout) -> Actor | None:
         """The session on the command line, else the latest here. None if that still runs: it keeps its work."""

@@ -164,6 +164,8 @@ def test_head_is_not_moved_under_others(box: Box, repo: Path, command: str) -> N
     assert refused.decision == "deny"
     if command in ("git switch -c new", "git checkout -b new"):
         assert "synapse-git split new" in found
+    elif command.startswith(("git pull", "git rebase", "git branch -m")):  # a worktree would not serve these
+        assert "git worktree add" not in found and f"Ask {one.name}:" in found
     else:
         assert "git worktree add" in found or "core.hooksPath" in found or "that the agent has not made" in found
     assert one.run("git commit -qm done src/a.py").ok

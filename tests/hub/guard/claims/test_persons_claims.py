@@ -64,7 +64,7 @@ def test_a_chosen_name_still_denies(box, claude):
     assert "SCOPE_CONFLICT" in claude("one").append("src/a.py", check=False).refusal
 
 
-def test_a_commit_asks_too_and_that_yes_does_not_let_the_persons_edits_in(box, claude):
+def test_a_commit_asks_too_and_that_question_also_names_the_persons_edits(box, claude):
     agent = claude("one")
     claim(box)
     agent.run_script("echo unseen >>src/a.py")
@@ -72,8 +72,11 @@ def test_a_commit_asks_too_and_that_yes_does_not_let_the_persons_edits_in(box, c
     box.write("docs/guide.md")
     script = box.write("commit.sh", "git commit -qam all", cwd=box.home)
     assert "has claimed" in agent.run(f"sh {script}", check=False).result.text
-    assert "edits in docs/guide.md" in agent.run(f"sh {script}", yes=True, check=False).result.text
-    agent.run("synapse-git commit -m own")
+    question = agent.run(f"sh {script}", check=False).question
+    assert "has claimed" in question and "edits in docs/guide.md" in question
+    assert "has claimed" in agent.run("synapse-git commit -m own", check=False).text
+    assert "docs/guide.md" not in agent.run("synapse-git commit -m own", yes=True).question
+    assert box.done("git", "status", "--porcelain") == " M docs/guide.md\n"
 
 
 def test_an_agent_that_cannot_ask_waits_for_allow_which_shows_all_that_is_at_stake(box, repo):

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from synapse_hub.guard.git import refusal_text
-from synapse_hub.guard.git.refusal_text import Refused
+from synapse_hub.guard.rules.model.facts import ChangeContext
 from synapse_hub.guard.work.git_operation import Operation
+from tests.hub.guard.git.refusals import refusal_of
 from tests.support.box import Box
 
 FREE = ["free", "many/free"]
@@ -35,9 +35,9 @@ def conflict(*paths: str, worktree: str = "wt:1") -> dict[str, Any]:
 def advised(box: Box, *conflicts: dict[str, Any], index: str = "index", total: int = 0) -> str:
     """How to commit the rest of what is staged."""
     listed = box.done("git", "diff", "--cached", "--name-only", "-z").split("\0")[:-1]
-    refused = Refused(COMMIT, listed, listed, f"{box.cwd}/.git/{index}")
+    refused = ChangeContext(COMMIT, listed, listed, f"{box.cwd}/.git/{index}")
     problem = {"reason": "SCOPE_CONFLICT", "detail": "x", "conflicts": conflicts, "changed_total": total}
-    lines = refusal_text.text(problem, refused).splitlines()
+    lines = refusal_of(problem, refused).splitlines()
     return "\n".join(line for line in lines if not line.startswith((" ", "Ask ", "To override", "commit ")))
 
 
@@ -80,7 +80,7 @@ def test_an_agent_is_not_told_how_to_override() -> None:
     """That is for people: an agent hears whom to ask, a person what to type."""
     problem = {"reason": "UNCLAIMED", "detail": "a is not claimed by ana"}
     person, agent = (
-        refusal_text.text(problem, Refused(COMMIT, ["a"], ["a"], by_agent=by_agent)) for by_agent in (False, True)
+        refusal_of(problem, ChangeContext(COMMIT, ["a"], ["a"], by_agent=by_agent)) for by_agent in (False, True)
     )
     assert 'SYNAPSE_OVERRIDE="why" git commit …' in person
     assert "SYNAPSE_OVERRIDE" not in agent and "Only the user" in agent

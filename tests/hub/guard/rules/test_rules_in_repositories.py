@@ -90,7 +90,8 @@ def test_commits_are_protected_from_every_forced_move_until_they_are_merged(box,
     forced += ["git update-ref -d refs/heads/task", "git worktree add -B task ../x", "git fetch . +main:task"]
     assert verdicts(two, *forced) == ["deny"] * len(forced)
     assert verdicts(one, *forced) == ["allow"] * len(forced)
-    assert two.run(way(two.dry_run(forced[0]).reason, "Keep them")).ok and two.dry_run(forced[0]).reason == FREE
+    assert "Keep them" not in two.dry_run(forced[0]).reason, "a kept branch does not serve a deletion"
+    assert two.run(way(two.dry_run(forced[1]).reason, "Keep them")).ok and two.dry_run(forced[0]).reason == FREE
     sh(box, repo, "git branch -qD task-kept; sed -i.x s/^1$/one/ list; git commit -qam before")
     sh(box, repo, "git merge -q --squash task; git commit -qm squashed; echo 23 >>list; git commit -qam after")
     assert verdicts(two, "git branch -D task") == ["allow"]

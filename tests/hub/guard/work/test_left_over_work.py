@@ -177,14 +177,15 @@ def test_a_later_session_undoes_it_by_name(box, morning):
     assert box.done("git", "status", "--porcelain").split() == ["M", "src/b.py"]
 
 
-def test_a_session_that_ran_beside_it_gets_the_command_for_the_user(box, repo, claude):
+def test_a_session_that_ran_beside_it_needs_the_users_approval(box, repo, claude):
     first, beside = claude("first"), claude("beside")
     first.append("src/a.py")
     first.exit()
-    assert "NOT_OWNER" in beside.run("synapse-git commit -m a --of claude-1", check=False).text
-    refusal = beside.run("cd src && synapse-git undo claude-1 -- a.py", check=False).text
+    assert "left by claude-1" in beside.run("synapse-git commit -m a --of claude-1", check=False).question
+    undo = "cd src && synapse-git undo claude-1 -- a.py"
+    assert "src/a.py" in beside.run(undo, check=False).question
     assert writers(box) == {"claude-1"}
-    box.done("sh", "-c", "cd /; " + refusal.split("`")[1])
+    beside.run(undo, yes=True)
     assert not writers(box)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import time
 from collections.abc import Sequence
 
 from synapse_git.agents import pending_calls
@@ -9,10 +11,15 @@ from synapse_git.agents.consent import Stake
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.core import notices
+from synapse_hub.guard.calls.checks.call_checks import AllowedCall
 from synapse_hub.guard.calls.checks.given_answers import GivenAnswers
 from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.wording.holder_notices import HolderNotice
+from synapse_hub.guard.sessions import mail_delivery
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
-from synapse_hub.guard.sessions.registry import Sessions
 
 _APPROVED = "synapse-git: The user has approved this call. The idle agent will be told, so you need not tell it."
 
@@ -20,26 +27,33 @@ _APPROVED = "synapse-git: The user has approved this call. The idle agent will b
 class CallConsent:
     """Belongs to one `ToolCall`."""
 
-    def __init__(self, sessions: Sessions, answers: GivenAnswers) -> None:
-        self._sessions = sessions
+    def __init__(self, guard: Guard, answers: GivenAnswers, claim_ends: ClaimEnds) -> None:
+        self._guard = guard
+        self._sessions = guard.sessions
+        self._claim_ends = claim_ends
+        # Each with what tells whether it has come true, as that was before the call.
+        self._notices: dict[HolderNotice, object] = {}
         self._answers = answers
         self._suspended: list[Stake] = []
         self._refs_before: dict[Checkout, object] = {}
 
     def ask(self, approval: ApprovalBeforeCall) -> None:
-        """The checks have passed. Raises: Objection, if the call has to wait for ``allow``."""
+        """The checks have passed. Raises: Denied, if the call has to wait for ``allow``."""
         if approval.needs_yes:
             self._suspended = self._answers.suspend(approval.call.agent)
         approval.refuse_unless_prompted()
 
-    def begin(self, approval: ApprovalBeforeCall, intent: Intent, places: Sequence[Checkout]) -> RunningCall:
-        """Use up the yes, and return the call with its stakes. Raises: Objection, if a parallel call was quicker."""
+    def begin(
+        self, approval: ApprovalBeforeCall, intent: Intent, allowed: AllowedCall, places: Sequence[Checkout]
+    ) -> RunningCall:
+        """Use up the yes, and return the call with its stakes. Raises: Denied, if a parallel call was quicker."""
         call = approval.conclude()
+        self._notices = {notice: self._evidence(notice) for notice in allowed.notices}
         if call.stakes:
-            self._refs_before = {here: _refs(here) for here in places}
+            self._refs_before = {here: _refs(here) for here in (*places, *allowed.places)}
             if not call.was_prompted:
                 self._answers.remember(call.agent, call.stakes, call.began)
-        elif not approval.waiver.touches and (intent.named or intent.discards or intent.commits_or_pushes):
+        elif not allowed.is_confirmed and (intent.named or intent.discards or intent.commits_or_pushes):
             pending_calls.end_offers(self._sessions.env, call.agent)
         return call
 
@@ -48,14 +62,39 @@ class CallConsent:
         if not call.was_prompted:
             return
         self._answers.remember(call.agent, [*self._suspended, *call.stakes], call.began)
-        if any(stake.lasts for stake in call.stakes):
+        if any(stake.is_about_agent for stake in call.stakes):
             self._sessions.notices.add(call.agent, _APPROVED)
+
+    def tell_holders(self, agent: str, stakes: Sequence[Stake], *, has_failed: bool) -> None:
+        """The call has run. Tell the agents whose work it has touched, and end the claims that protect nothing."""
+        expected, self._notices = self._notices, {}
+        for notice, before in expected.items():
+            # The hooks of some agents do not tell whether a command has failed.
+            has_happened = self._evidence(notice) != before if notice.root else not has_failed
+            if has_happened:
+                self._sessions.notices.add(self._sessions.listener(notice.holder), notice.text)
+        for stake in stakes:
+            if not stake.is_agents_work:
+                continue
+            for message in self._guard.services.hub.state.mail.box(stake.holder):
+                if message.notice and notices.tells_of_refusal(message.sent, agent):
+                    mail_delivery.withdraw(self._sessions.notices, stake.holder, message)
+            if os.path.lexists(f"{stake.root}/.git"):
+                self._claim_ends.end_without_lines(self._guard.checkouts.at(stake.root), stake.paths, time.time())
 
     def has_moved_no_ref(self) -> bool:
         """After a commit, a reset or a dropped stash, the same command would mean something else."""
         if not self._refs_before:  # an earlier hub has begun the call
             return False
         return all(_refs(here) == before for here, before in self._refs_before.items())
+
+    def _evidence(self, notice: HolderNotice) -> object:
+        if notice.paths:
+            return list(map(os.path.lexists, notice.paths))
+        if not notice.root or not os.path.lexists(f"{notice.root}/.git"):
+            return None
+        here = self._guard.checkouts.at(notice.root)
+        return _refs(here), refs.branch(here.git_dir)
 
 
 def _refs(here: Checkout) -> object:

@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 
 from synapse_git.repo import git
 from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S
-from synapse_hub.guard.objection import Objection
+from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.watch import other_processes
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
@@ -27,7 +27,7 @@ class CommitHooks:
         self._cleared: WeakKeyDictionary[WatchedCheckout, int] = WeakKeyDictionary()
 
     def wait_until_work_is_back(self, checkouts: Iterable[WatchedCheckout]) -> bool:
-        """Did it have to wait? The history must be up to date. Raises: Objection, CheckoutError."""
+        """Did it have to wait? The history must be up to date. Raises: Denied, CheckoutError."""
         deadline = time.monotonic() + min(_WAIT_S, git.time_left() - 1)
         waited = False
         for watched in checkouts:
@@ -36,11 +36,12 @@ class CommitHooks:
                 continue
             while other_processes.hooks_are_running(watched.root, watched.recorder.tree.git_dir):
                 if time.monotonic() > deadline:
-                    raise Objection(
+                    reason = (
                         "the hooks of a commit have put the uncommitted work in this checkout aside, and may drop what "
-                        "is written now. Wait until that commit is done, read the files again, "
-                        "and repeat the call"
+                        "is written now."
                     )
+                    way = "Wait until that commit is done, read the files again, and repeat the call."
+                    raise Denied(Explanation(reason, (way,)))
                 waited = True
                 time.sleep(_POLL_S)
             self._cleared[watched] = removal

@@ -24,7 +24,7 @@ from synapse_hub.guard.calls.intent import branch_movers
 from synapse_hub.guard.calls.intent.branch_movers import Evidence, Mover
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.notices import commit_loss_reports
-from synapse_hub.guard.rules.model.facts import OWN
+from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.shell.model.effects import EndsPullRequest

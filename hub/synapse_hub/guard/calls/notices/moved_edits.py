@@ -19,7 +19,7 @@ from synapse_git.views.stashed_work import LeftWork, Whereabouts
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.rules.verdicts import stakes
+from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 from synapse_hub.guard.shell.model.effects import Discards, TakesStash
 from synapse_hub.guard.work import prompts
@@ -119,7 +119,7 @@ def _for_caller(repository: str, left: LeftWork, began: float) -> str:
 
 
 def _work_of(holder: str, left: LeftWork) -> str:
-    return f"{_whose(holder)} uncommitted edits in {stakes.paths(left.of(holder).paths)}"
+    return f"{_whose(holder)} uncommitted edits in {phrases.paths(left.of(holder).paths)}"
 
 
 def _whose(holder: str) -> str:
@@ -148,7 +148,7 @@ def other_branch(guard: Guard, run: HookRun) -> str:
         return ""
     return (
         f"The checkout has moved from {_named(before)} to {_named(now)}, "
-        f"with the uncommitted edits in {stakes.paths(sorted(edited))}."
+        f"with the uncommitted edits in {phrases.paths(sorted(edited))}."
     )
 
 

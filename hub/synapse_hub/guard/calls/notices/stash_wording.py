@@ -7,7 +7,7 @@ from synapse_git.history.storage.store import Store
 from synapse_git.views import stashed_work
 from synapse_git.views.stashed_work import LeftFile, LeftWork, Whereabouts
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.rules.verdicts import stakes
+from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 from synapse_hub.guard.sessions.notices import Worded
 
@@ -45,7 +45,7 @@ def _is_news(guard: Guard, reader: str, store: Store, work: LeftWork, file: Left
 
 def _text(repository: str, left: LeftWork) -> str:
     """Word one place. '' if its stash entry is gone."""
-    who, files = " or ".join(left.last.writer.agents), stakes.paths(left.paths)
+    who, files = " or ".join(left.last.writer.agents), phrases.paths(left.paths)
     if left.whereabouts is Whereabouts.CONFLICT:
         return (
             f"synapse-git: {who} has stashed your uncommitted work in {files}, and it came back with a conflict. "

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 
+from synapse_git.agents import rights
+from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
@@ -43,7 +45,7 @@ def _left_in_new_directories(scene: Scene, here: Checkout, directory: str, effec
     for folder in scene.work.files(here, list(folders)):
         if objects.entry(refs.head(here.git_dir), folder):
             continue
-        left_over = set(scene.files_of(here, "inherited")).difference(scene.files_of(here, "person", "either"))
+        left_over = set(scene.files_of(here, *rights.INHERITED)) - set(scene.files_of(here, *rights.MAY_BE_PERSONS))
         yield from (path for path in left_over if repo_paths.covers(folder, path))
 
 
@@ -64,7 +66,9 @@ def note_staged(scene: Scene, steps: GitSteps) -> list[tuple[Checkout, list[str]
     for here, step in steps:
         for effect in step.effects:
             if isinstance(effect, Stages) and step.name != "git commit":
-                persons = pathspecs.matching(here, step.directory, effect.pathspecs, scene.files_of(here, "person"))
+                persons = pathspecs.matching(
+                    here, step.directory, effect.pathspecs, scene.files_of(here, Relation.PERSONS)
+                )
                 states = {path: scene.unfinished(here)[path] for path in persons}
                 scene.work.staging.note(here, states, commits=commits)
                 staged.append((here, [*persons]))

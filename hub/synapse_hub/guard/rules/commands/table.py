@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import assert_never
 
 from synapse_hub.guard.rules.commands.own_commands import own_call, own_step
@@ -12,7 +13,7 @@ from synapse_hub.guard.shell.files.programs import SIGNALLERS, writes_besides
 from synapse_hub.guard.shell.git.forge_commands import forge_step
 from synapse_hub.guard.shell.git.git_command import git_step
 from synapse_hub.guard.shell.launchers import new_worktrees
-from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.guard.shell.model.command import Command, FileChange
 from synapse_hub.guard.shell.model.effects import (
     Administers,
     Cleans,
@@ -69,7 +70,7 @@ def step_of(command: Command) -> Step:
         step = Step(command.program or "this redirection", command.directory, (*signals, *unknown))
     if command.made_from and not command.existing(step.directory):
         step = new_worktrees.seen_from_original(step, command)
-    return Step(step.name, step.directory, (*files, *step.effects), command.order)
+    return replace(step, effects=(*files, *step.effects), order=command.order)
 
 
 def endangered(step: Step) -> list[str]:
@@ -107,13 +108,14 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
 
 def _on_files(command: Command) -> Iterator[Effect]:
     """Removals of one kind become one effect, so that they are looked up together."""
-    removed = defaultdict[tuple[str, bool], list[str]](list)
+    removed = defaultdict[tuple[str, bool], list[FileChange]](list)
     for change in command.changes:
         if not change.path:
             yield Unknown(may_discard=change.kind != "edits")
         elif change.kind == "removes":
-            removed[os.path.dirname(change.moved_to), change.named].append(change.path)
+            removed[os.path.dirname(change.moved_to), change.named].append(change)
         else:
             yield Writes(change.path, in_place=change.kind == "edits", source=change.source)
-    for (moved_to, named), paths in removed.items():
-        yield Removes(tuple(paths), moved_to, named)
+    for (moved_to, named), changes in removed.items():
+        new_names = tuple(change.moved_to for change in changes if moved_to)
+        yield Removes(tuple(change.path for change in changes), moved_to, named, new_names)

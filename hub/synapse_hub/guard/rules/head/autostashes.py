@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from synapse_git.agents import rights
 from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import trial_merge, worktree_changes
 from synapse_git.merging.attributes import Attributes
@@ -13,9 +14,10 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.head.head_route import Position
 from synapse_hub.guard.rules.model.facts import Return
 from synapse_hub.guard.rules.model.scene import Scene, listed_paths
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Merges, MovesHead, Rewinds
+from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Merges, MovesHead, Rewinds
 
 _NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
+_MAX_REPLAYED_COMMITS = 100
 
 
 def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]) -> Return:
@@ -25,6 +27,40 @@ def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]
     if _has_head_moved(scene, here):
         return "unknown"
     return _with_revision(here, "@{-1}" if revision == "-" else revision, paths, is_merged=True)
+
+
+def ends_cleanly(scene: Scene, here: Checkout) -> bool:
+    """Has the current step an autostash, and will it keep every commit and meet no conflict? By the last fetch."""
+    stashes = [effect for effect in scene.current.effects if isinstance(effect, Discards) and effect.reapplied_after]
+    if not stashes:
+        return False
+    revision = "@{-1}" if stashes[0].reapplied_after == "-" else stashes[0].reapplied_after
+    head = refs.head(here.git_dir)
+    theirs = git.commit_id(here.root, revision) if revision != UNKNOWN_REVISION else ""
+    if not head or not theirs or _has_head_moved(scene, here):
+        return False
+    try:
+        if _was_rewritten(here, revision, theirs):
+            return False
+        return _commits_merge_cleanly(here, head, theirs, may_rebase=scene.current.name != "git merge")
+    except CheckoutError:  # an old Git, or a clone that lacks something
+        return False
+
+
+def _commits_merge_cleanly(here: Checkout, head: str, theirs: str, *, may_rebase: bool) -> bool:
+    """A rebase meets ``theirs`` with each commit, so a later commit cannot mend the conflict of an earlier one."""
+    local = git.output(here.root, "rev-list", "--parents", f"{theirs}..{head}", "--").splitlines()
+    if not local or not git.output(here.root, "rev-list", "--max-count=1", f"{head}..{theirs}", "--"):
+        return True
+    commits = [head]
+    if may_rebase:
+        has_merge = any(len(row.split()) > 2 for row in local)  # a rebase drops it, with its resolved conflicts
+        if has_merge or len(local) > _MAX_REPLAYED_COMMITS:
+            return False
+        commits = [row.split()[0] for row in local]
+    with trial_merge.opened(here.root, here.common_dir, here.settings, drivers_as_text=True) as merger:
+        results = merger.merge([(commit, theirs) for commit in commits])
+    return not any(isinstance(result, str) or result.conflicts for result in results)
 
 
 def at_position(here: Checkout, position: Position, paths: Collection[str]) -> Return:
@@ -46,7 +82,7 @@ def is_partly_staged(here: Checkout, paths: Collection[str]) -> bool:
 def unstages_persons_changes(scene: Scene, here: Checkout, paths: Collection[str]) -> bool:
     """Would a plain pop of these files do that? It stages only new files again. Raises: CheckoutError."""
     staged = differing(here, "--cached", "--diff-filter=MDT").intersection(paths)
-    return not staged.isdisjoint(scene.files_of(here, "person", "either"))
+    return not staged.isdisjoint(scene.files_of(here, *rights.MAY_BE_PERSONS))
 
 
 def differing(here: Checkout, *arguments: str) -> set[str]:

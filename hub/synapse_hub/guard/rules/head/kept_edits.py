@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Sequence
 
+from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
@@ -32,7 +33,7 @@ def typed_files(scene: Scene, here: Checkout) -> set[str] | None:
 
 def disturbed_by_switch(scene: Scene, here: Checkout, switch: MovesHead, edited: Sequence[str]) -> tuple[str, ...]:
     """The files about which a switch has to ask. ``edited``: those with the person's edits."""
-    doubtful = scene.files_of(here, "either")
+    doubtful = scene.files_of(here, Relation.DOUBTFUL)
     if not edited and not doubtful:
         return ()
     typed = typed_files(scene, here)

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.model.facts import OWN, NamedCommit, Owner
+from synapse_hub.guard.rules.model.facts import NamedCommit
+from synapse_hub.guard.rules.model.owners import OWN, Owner
 
 
 def of_others(here: Checkout, makers: Mapping[str, Owner]) -> tuple[NamedCommit, ...]:
@@ -16,9 +17,9 @@ def of_others(here: Checkout, makers: Mapping[str, Owner]) -> tuple[NamedCommit,
         return ()
     options = ("--no-walk=unsorted", "--no-commit-header", "--format=%H%x00%an%x00%s")
     rows = (row.split("\0", 2) for row in git.output(here.root, "rev-list", *options, *commits, "--").split("\n"))
-    return tuple(NamedCommit(subject, author, makers[commit]) for commit, author, subject in rows)
+    return tuple(NamedCommit(commit, subject, author, makers[commit]) for commit, author, subject in rows)
 
 
-def first_other(owners: frozenset[Owner]) -> Owner:
-    """Of the owners of a rebased commit and its originals, the one to name."""
-    return min(owners - {OWN}, default=OWN)
+def best_protected(owners: frozenset[Owner]) -> Owner:
+    """Of the owners of a rebased commit and its originals, the best protected one."""
+    return max(owners, default=OWN)

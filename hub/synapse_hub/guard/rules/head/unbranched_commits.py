@@ -10,7 +10,8 @@ from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import Action
 from synapse_hub.guard.rules.head import named_commits
-from synapse_hub.guard.rules.model.facts import OWN, DroppedCommits, Fact
+from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
+from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.work.authorship import rebase_step_key
 from synapse_hub.guard.work.git_operation import rebase_key

@@ -1,1 +1,1 @@
-"""From facts to allow, ask or deny, with the reason and the advice."""
+"""From facts to objections, and from those to one verdict. Nothing here knows Git or wording."""

@@ -73,7 +73,7 @@ def git_step(command: Command) -> Step:
         effects = tuple(map(_wholesale, effects))
     if command.env.get("GIT_INDEX_FILE", "") != "":  # a private index is the agent's own business
         effects = tuple(effect for effect in effects if not isinstance(effect, Stages | Unstages | Commits))
-    return Step(words.name, called.directory, effects)
+    return Step(words.name, called.directory, effects, words=tuple(command.words))
 
 
 def _wholesale(effect: Effect) -> Effect:
@@ -211,9 +211,10 @@ def _move(words: GitWords) -> Effects:
         return
     *sources, target = (joined(words.directory, path or "") for path in words.operands)
     into = os.path.isdir(target)
-    yield Removes(tuple(sources), moved_to=target if into else os.path.dirname(target))
-    for source in sources:
-        yield Writes(os.path.join(target, os.path.basename(source)) if into else target, not words.has("f", "force"))
+    new_names = tuple(os.path.join(target, os.path.basename(source)) if into else target for source in sources)
+    yield Removes(tuple(sources), moved_to=target if into else os.path.dirname(target), new_names=new_names)
+    for new_name in new_names:
+        yield Writes(new_name, not words.has("f", "force"))
     yield Stages(named=(*sources, target))
 
 

@@ -1,7 +1,7 @@
 """What a command does, as far as it can hurt somebody: a closed set of values.
 
 `rules.commands.table` makes them from a command's words, `rules.commands.resolve` settles those that depend on the
-repository, and `rules.verdicts.decision` judges what the look-ups find for them.
+repository, and `rules.verdicts` judges what the look-ups find for them.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple, TypeAlias
 
-from synapse_hub.guard.shell.model.command import Order
+from synapse_hub.guard.shell.model.command import Order, Word
 
 # The pathspec for the whole checkout.
 EVERYTHING = (":/",)
@@ -35,11 +35,13 @@ class Removes:
     """Files or directories. ``moved_to``: the directory in which they live on, if they are moved.
 
     ``by_name``: the command spells each of them out, and uses no wildcard or search.
+    ``new_names``: for each of ``paths``, where it is moved. Empty if that is not known.
     """
 
     paths: tuple[str, ...]
     moved_to: str = ""
     by_name: bool = True
+    new_names: tuple[str, ...] = field(default=(), compare=False)
 
 
 # ---- uncommitted changes, by Git's pathspecs ----
@@ -420,12 +422,16 @@ Effect: TypeAlias = (
 
 @dataclass(frozen=True)
 class Step:
-    """One command. ``name``: such as ``git stash``; ``directory``: where it acts, '' if only the shell knows."""
+    """One command. ``name``: such as ``git stash``; ``directory``: where it acts, '' if only the shell knows.
+
+    ``words``: those of a Git command, for advice that repeats it.
+    """
 
     name: str
     directory: str
     effects: tuple[Effect, ...]
     order: Order = Order()  # noqa: RUF009 - it is immutable
+    words: tuple[Word, ...] = field(default=(), compare=False)
 
     @property
     def is_git(self) -> bool:

@@ -1,5 +1,7 @@
 """An idle agent's work: the first call is refused, its repeat asks, and the yes has limits."""
 
+import re
+
 import pytest
 
 from synapse_git.agents import pending_calls
@@ -118,6 +120,19 @@ def test_a_yes_about_an_agent_lets_no_script_commit_the_persons_lines(box, revie
     assert "src/b.py" in box.done("git", "status", "--porcelain")
 
 
+def test_a_yes_keeps_its_promise_about_the_rest_in_gits_hook(box, writer, reviewer):
+    done = insist(reviewer, "git restore src/a.py && git add scratch.txt && git commit -qm kept")
+    assert done.ok and f"commit the rest of {writer.name}'s work" in done.question
+    assert box.done("git", "status", "--porcelain") == ""
+
+
+def test_a_later_script_needs_its_repeat_but_no_second_yes(box, reviewer):
+    remove_debug_line(reviewer)
+    command = f"sh {box.write('commit.sh', SWEEP, cwd=box.home)}"
+    assert not reviewer.run(command, check=False).ok
+    reviewer.run(command)
+
+
 def test_a_new_branch_at_head_asks_nobody(reviewer):
     assert insist(reviewer, "git switch -qc rebates", yes=False).ok
 
@@ -151,10 +166,112 @@ def test_what_a_programs_yes_discards_is_reported_as_a_loss(box, writer):
     assert "recover" in box.done("synapse-git", "status")
 
 
-def test_one_yes_lets_a_file_be_renamed_and_committed(box, reviewer):
-    assert insist(reviewer, "git mv src/a.py src/cart.py").question
-    assert insist(reviewer, SWEEP, yes=False).ok
+def test_a_file_moves_unasked_and_one_yes_commits_it(box, writer, reviewer):
+    reviewer.run("git mv src/a.py src/cart.py")
+    assert "moved src/a.py to src/cart.py" in writer.heard_by_next_call()
+    assert "+def rebate" in box.done("synapse-git", "diff", writer.name)
+    writer.event("Stop")
+    assert insist(reviewer, SWEEP).question
     assert box.done("git", "status", "--porcelain") == ""
+
+
+def branch_with(box, path):
+    """Make the branch ``up``, with one commit that nobody here has made."""
+    commit = f"git clone -q . ../clone; cd ../clone; echo z >{path}; git add .; git commit -qm z"
+    box.done("sh", "-ec", f"({commit}); git fetch -q ../clone HEAD:up")
+
+
+def commit_twice(writer):
+    writer.play_turn("commit", [f"echo {name} >{name} && git add {name} && git commit -qm {name}" for name in "xy"])
+
+
+def test_one_yes_squashes_its_commits_and_it_is_told(box, writer, reviewer):
+    commit_twice(writer)
+    done = insist(reviewer, "git reset -q --soft HEAD~2 && git commit -qm both")
+    assert done.ok and 'rewrite its commits "y", "x"' in done.question
+    assert box.done("git", "show", "--name-only", "--format=%s").split() == ["both", "x", "y"]
+    assert 'rewrite your commits "y", "x"' in writer.heard_by_next_call()
+
+
+def test_a_yes_to_dropping_one_branch_lets_no_script_drop_another(box, writer, reviewer):
+    box.done("synapse-git", "install", "--strict")
+    draft = "git switch -qc {0} && echo {0} >{0} && git add {0} && git commit -qm {0} && git switch -q -"
+    writer.play_turn("drafts", [draft.format("one"), draft.format("two")])
+    script = box.write("drop.sh", "git branch -f two HEAD", cwd=box.home)
+    done = insist(reviewer, f"git branch -D one && sh {script}")
+    assert '"one"' in done.question and '"two"' not in done.question
+    assert box.done("git", "branch", "--list", "one") == ""
+    assert box.done("git", "log", "-1", "--format=%s", "two") == "two\n"
+
+
+def test_its_commits_stay_its_own_through_an_unasked_rebase(box, writer, reviewer):
+    branch_with(box, "z")
+    commit_twice(writer)
+    assert "git rebase up --autostash" in reviewer.run("git rebase up", check=False).refusal
+    reviewer.run("git rebase up --autostash")
+    assert "with an autostash" in writer.heard_by_next_call()
+    assert writer.dry_run("git commit --amend -m mine").decision is Decision.ALLOW
+    writer.event("Stop")
+    assert writer.name in insist(reviewer, "git commit --amend -m theirs", yes=False).question
+
+
+def test_nobody_is_asked_about_a_switch_that_git_would_refuse(box, reviewer):
+    branch_with(box, "src/a.py")
+    for _ in range(2):
+        assert "git switch up --merge" in reviewer.run("git switch up", check=False).refusal
+    assert "may leave conflicts" in insist(reviewer, "git switch up --merge", yes=False).question
+
+
+def test_a_commit_in_a_script_is_refused_once_and_its_repeat_asks(box, reviewer):
+    command = f"sh {box.write('commit.sh', SWEEP, cwd=box.home)}"
+    assert "repeat the call: they will be asked" in reviewer.run(command, check=False).result.err
+    assert not pending_calls.waiting(box.env)
+    assert "scratch.txt" in reviewer.run(command, yes=True).question
+    assert box.done("git", "status", "--porcelain") == ""
+
+
+def test_a_plain_commit_does_not_take_a_file_because_one_line_was_rewritten(box, writer, reviewer):
+    reviewer.edit("src/a.py", "amount // 10", "amount // 20")
+    refusal = reviewer.run("git commit -qm mine src/a.py", check=False).refusal
+    assert f"--of {reviewer.name} --of {writer.name}" in refusal and "only your own" not in refusal
+
+
+def test_a_stash_is_judged_by_its_lines_whoever_made_it(box, writer, reviewer):
+    insist(reviewer, "git stash -qu")
+    reviewer.exit()
+    assert f"{writer.name} is idle" in insist(prompted(box), "git stash drop", yes=False).question
+
+
+def test_the_question_about_a_worktree_names_its_session_and_ignored_files(box, repo, reviewer):
+    box.done("git", "worktree", "add", "-q", "../side")
+    box.write(".git/info/exclude", "*.log\n")
+    box.write("debug.log", cwd=repo.parent / "side")
+    there = SimulatedAgent.started(box, repo.parent / "side")
+    there.play_turn("look around", ["true"])
+    question = insist(reviewer, "git worktree remove --force ../side", yes=False).question
+    assert "Its session is open there" in question and "debug.log" in question
+
+
+@pytest.mark.parametrize("command", ["adopt {writer} scratch.txt", "split side --of {writer}", "redo {undo}"])
+def test_our_own_commands_take_its_work_after_one_yes(box, repo, writer, reviewer, command):
+    undo = ""
+    if "{undo}" in command:
+        undo = re.search(r"synapse-git redo (\w+)", box.synapse("undo", writer.name).text)[1]
+    before = box.done("synapse-git", "diff")
+    typed = f"synapse-git {command.format(writer=writer.name, undo=undo)}"
+    for _ in range(2):
+        assert not reviewer.run(typed, check=False).ok
+    assert box.done("synapse-git", "diff") == before
+    assert f"{writer.name} is idle" in reviewer.run(typed, yes=True).question
+    assert box.done("synapse-git", "diff") != before
+
+
+def test_a_successor_amends_and_pops_what_its_predecessor_made(writer, reviewer):
+    commit_twice(writer)
+    writer.play_turn("put it aside", ["git stash -q"])
+    reviewer.run(f"synapse-git adopt {writer.name} --take-over", yes=True)
+    reviewer.run("git commit -q --amend -m better")
+    reviewer.run("git stash pop")
 
 
 def test_the_persons_commit_can_be_amended_under_idle_work(box, reviewer):
@@ -165,7 +282,7 @@ def test_the_persons_commit_can_be_amended_under_idle_work(box, reviewer):
 def test_the_holder_can_pop_what_another_has_stashed(repo, writer, reviewer):
     insist(reviewer, "git stash -qu")
     reviewer.event("Stop")
-    assert insist(writer, "git stash pop").ok
+    writer.run("git stash pop")
     assert DEBUG in (repo / "src/a.py").read_text()
 
 

@@ -49,10 +49,12 @@ def test_a_refusal_names_all_agents_in_the_file_and_calls_no_idle_one_working(bo
     three = SimulatedAgent(box, repo, "s3")
     denied = three.run(f"git checkout {FILE}", check=False).refusal
     assert f"{FILE} (claude-1 and claude-2)" in denied
-    refusals = [denied, three.run("git commit -qam all", check=False).result.err]
+    refusals = [denied, three.run("git commit -qam all", check=False).refusal]
     box.done("git", "config", "synapse.guard.share", "false")
-    for refusal in (*refusals, three.edit(FILE, "line(5)", "by three", check=False).refusal):
-        assert "SCOPE_CONFLICT" in refusal and "claude-1 is idle" in refusal and "is working" not in refusal
+    for refusal in refusals:
+        assert "SCOPE_CONFLICT" in refusal and "claude-2 is working" in refusal and "claude-1 is working" not in refusal
+    refusal = three.edit(FILE, "line(5)", "by three", check=False).refusal
+    assert "SCOPE_CONFLICT" in refusal and "claude-1 is idle" in refusal and "is working" not in refusal
 
 
 def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_the_holders(box, pair):

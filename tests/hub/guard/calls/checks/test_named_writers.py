@@ -46,7 +46,7 @@ def test_a_yes_is_void_for_other_files_and_once_the_other_agent_works(box, tied)
     one.event("UserPromptSubmit", prompt="go on")
     assert "NOT_OWNER" in two.shell(joint).err
     two.end(call, failed=True)
-    assert "NOT_OWNER" in two.run(joint, check=False).result.err
+    assert "NOT_OWNER" in two.run(joint, check=False).refusal
 
 
 def test_a_typed_claim_refuses_without_a_question(tied):

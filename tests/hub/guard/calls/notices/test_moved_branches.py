@@ -67,9 +67,20 @@ def test_after_a_yes_the_loss_is_only_logged(box, repo, agent):
     assert (repo / "src/a.py").read_text() == "mine\n"
 
 
-def test_without_a_remote_a_typed_reset_is_only_reported(box, repo, agent):
+def test_dropping_the_persons_commits_asks_without_a_remote_and_in_two_steps(box, repo, agent):
     sh(box, repo, "git remote remove origin")
-    assert "2 commits" in agent.run("git reset -q --hard side").told
+    assert "2 commits" in agent.dry_run("git reset -q --hard side").question
+    in_two_steps = ("git reset -q side && git restore .", "git reset --soft side; git reset --hard")
+    assert verdicts(agent, *in_two_steps, "git reset -q side && git stash && git stash drop") == ["ask"] * 3
+    assert verdicts(agent, "git reset --soft side && git commit -m both && git reset --hard") == ["allow"]
+
+
+def test_deleting_both_branches_of_the_persons_commit_asks(box, repo, agent):
+    sh(box, repo, "git switch -qc idea; echo x >idea; git add idea; git commit -qm idea; git push -q origin idea")
+    sh(box, repo, "git switch -q -")
+    remote, local = "git push origin --delete idea", "git branch -D idea"
+    assert verdicts(agent, remote, local) == ["allow", "allow"]
+    assert verdicts(agent, f"{remote} && {local}", f"{local} && {remote}") == ["ask", "ask"]
 
 
 def test_a_commit_stays_the_persons_when_an_agent_rebases_it(agent):

@@ -40,7 +40,9 @@ def insist(agent, command):
 
 
 def news_of_stash(holder):
-    return [line for line in holder.heard_by_next_call().splitlines() if "the stash" in line.lower()]
+    heard = holder.heard_by_next_call()
+    holder.event("Stop")
+    return [line for line in heard.splitlines() if "the stash" in line.lower()]
 
 
 def listed_after_turn(box, caller):

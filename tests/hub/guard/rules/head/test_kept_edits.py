@@ -153,15 +153,15 @@ def test_the_person_is_shown_that_a_turn_ends_on_another_branch(box, agent):
     assert "from main to feat" in cursor.end().told
 
 
-def test_only_a_fast_forward_runs_beside_an_idle_agent_whose_files_it_spares(box, agent):
+def test_only_a_pull_that_loses_nothing_runs_beside_an_idle_agent_whose_files_it_spares(box, agent):
     other = SimulatedAgent.started(box, box.cwd)
     prompt_after(agent, "true")
     other.append("src/a.py")
     other.event("Stop")
     expect(agent, "deny", "git pull origin main", "git switch main", STASH_AND_POP)
     sh(box, "git -c core.hooksPath=/dev/null switch -q main")
-    expect(agent, "allow", "git pull", "git pull --ff-only origin main")
-    expect(agent, "deny", "git pull --autostash", "git pull --rebase")
+    expect(agent, "allow", "git pull", "git pull --ff-only origin main", "git pull --autostash")
+    expect(agent, "deny", "git pull --rebase")
     prompt_after(other, "true")
     expect(agent, "deny", "git pull --ff-only")
     other.append("text")

@@ -68,10 +68,13 @@ def test_the_advice_for_one_shared_file_commits_only_that_file(box, agent):
     assert status(box) == [" M docs/guide.md", " M src/a.py"]
 
 
-def test_advice_that_cannot_amend_says_so(agent):
+def test_the_advice_amends_and_names_an_option_that_it_lacks(box, agent):
     agent.run("echo one >>src/a.py && git commit -qm fix src/a.py")
     agent.edit("docs/guide.md", "line 2\n", "two\n")
-    assert "as a new commit (this command has no --amend)" in agent.dry_run("git commit -a --amend -m x").reason
+    assert "(this command has no --date)" in agent.dry_run("git commit -a --date=now -m x").reason
+    agent.run(advice(agent.dry_run("git commit -a --amend --no-edit").reason, "Commit only your own lines"))
+    assert box.done("git", "show", "--name-only", "--format=%s").split() == ["fix", "docs/guide.md", "src/a.py"]
+    assert status(box) == [" M docs/guide.md"]
 
 
 def test_the_advice_for_many_files_takes_none_that_the_commit_left_out(box, agent):

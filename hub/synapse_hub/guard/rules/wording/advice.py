@@ -3,30 +3,41 @@
 from __future__ import annotations
 
 import glob
-import os
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from synapse_git.base import repo_paths, texts
-from synapse_hub.guard.claims import holders
+from synapse_git.agents import rights
+from synapse_git.agents.rights import Relation
+from synapse_git.base import texts
 from synapse_hub.guard.rules.model.facts import (
-    OWN,
     CheckedOutBranch,
     Commit,
-    Damage,
+    Correction,
     DroppedCommits,
     File,
+    HeadMove,
     Loss,
-    Owner,
     PartialStaging,
     Place,
     Setting,
     StaleIndex,
     Stash,
 )
+from synapse_hub.guard.rules.model.owners import OWN
+from synapse_hub.guard.rules.wording.phrases import Holders
 from synapse_hub.guard.shell.git.commit_options import ANY_MESSAGE
-from synapse_hub.guard.shell.model.effects import Administers, Cleans, CommitOptions, Discards, GivesUp, Removes, Writes
+from synapse_hub.guard.shell.model.effects import (
+    UNKNOWN_REVISION,
+    Administers,
+    Cleans,
+    CommitOptions,
+    Discards,
+    GivesUp,
+    Removes,
+    Writes,
+)
 
+OVERRIDE = "SYNAPSE_OVERRIDE"
 OTHER_DIRECTORY = "If this should run in another directory, name that in the command:  git -C DIR …"
 
 # A loop may leave work under a new name in each pass, and a refusal must not grow with that.
@@ -35,9 +46,9 @@ MAX_EARLIER_SESSIONS = 2
 _MAX_PATHS = 100
 _MAX_LEFT_OVER_FILES = 10
 _WILDCARDS = frozenset("*?[\\")
-_ITS_OWN = ("own", "inherited", "sibling", "background")
+_ITS_OWN = (Relation.OWN, Relation.SIBLING, Relation.BACKGROUND, *rights.INHERITED)
 # The flags of `git commit` that `synapse-git commit` takes too.
-_COMMON_FLAGS = ("-q", "--quiet", "-s", "--signoff", "-S", "--gpg-sign", "-n", "--no-verify")
+_COMMON_FLAGS = ("-q", "--quiet", "-s", "--signoff", "-S", "--gpg-sign", "-n", "--no-verify", "--amend", "--no-edit")
 
 
 def worktree(place: Place) -> str:
@@ -64,15 +75,31 @@ def split(place: Place, branch: str = "") -> str:
     return f"Move your changes to a new branch, in a worktree of your own:  {typed}"
 
 
-def message(agent: str) -> str:
-    return holders.ask(agent)
+def instead_of_moving_head(move: HeadMove) -> list[str]:
+    """A worktree gives an agent another branch or commit. It cannot update, rebase or rename this checkout's."""
+    how, place, target = move.effect.how, move.place, move.effect.target
+    if how == "new branch":
+        return [split(place, move.effect.name), *([] if move.in_place else [worktree(place)])]
+    if how == "switch" and target not in ("", "-", UNKNOWN_REVISION):
+        return [f"Use a worktree of your own:  {_git_in(place)} worktree add ../NAME {texts.shell(target)}"]
+    return [worktree(place)] if how in ("switch", "bisect") else []
 
 
-def correct_guesses(place: Place, in_the_way: Mapping[str, Owner]) -> list[str]:
+def corrected(correction: Correction) -> str:
+    way = f"Git would refuse it as it is. Repeat it with {correction.option}"
+    return f"{way}:  {' '.join(map(texts.shell, correction.words))}" if correction.words else f"{way}."
+
+
+def correct_guesses(place: Place, holders: Holders) -> list[str]:
     """For each writer in the way that is only a guess, the command that corrects it."""
+    guessed: dict[str, dict[str, None]] = {}
+    for path, owners in holders.items():
+        for owner in owners:
+            if owner.guess:
+                guessed.setdefault(owner.guess, {})[path] = None
     ways = []
-    for name in sorted({owner.guess for owner in in_the_way.values() if owner.guess}):
-        paths = [f":/{glob.escape(path)}" for path, owner in in_the_way.items() if owner.guess == name]
+    for name in sorted(guessed):
+        paths = [f":/{glob.escape(path)}" for path in guessed[name]]
         typed = f"{_ours(place)} adopt {texts.shell_operand(name)} -- {_typed(paths)}"
         ways.append(f"Who wrote them is a guess. If it was you:  {typed}")
     return ways
@@ -92,14 +119,24 @@ def adopt_left_overs(place: Place, paths_by_writer: Mapping[str, Sequence[str]])
 def commit_own_lines(commit: Commit) -> str:
     command = commit_lines(commit.place, commit.options, commit.limits)
     if lacking := git_only_options(commit.options):
-        return f"Commit only your own lines, as a new commit (this command has no {', '.join(lacking)}):  {command}"
+        return f"Commit only your own lines (this command has no {', '.join(lacking)}):  {command}"
     return f"Commit only your own lines:  {command}"
+
+
+def commit_with_partners(commit: Commit, partners: Sequence[str]) -> str:
+    """Where one agent has rewritten another's lines, neither's changes can be committed alone."""
+    selection = [word for name in (commit.place.agent, *partners) for word in ("--of", name)]
+    command = commit_lines(commit.place, commit.options._replace(selection=tuple(selection)), commit.own)
+    names = " and ".join(map(texts.said, partners))
+    return f"Your lines build on those of {names}. To commit yours with all of theirs in these files:  {command}"
 
 
 def commit_lines(place: Place, options: CommitOptions, paths: Sequence[str]) -> str:
     """The `synapse-git commit` for these files, or for all if there are none."""
     flags = [flag for flag in options.flags if flag in _COMMON_FLAGS]
-    words = [*(options.message or ANY_MESSAGE), *flags, *options.selection]
+    keeps_message = "--amend" in flags and not options.message
+    message = () if keeps_message else options.message or ANY_MESSAGE
+    words = [*message, *flags, *options.selection]
     if not place.is_current:
         words += ["-C", place.root]
     command = with_options("synapse-git commit", words)
@@ -116,10 +153,13 @@ def with_options(command: str, options: Iterable[str]) -> str:
     return " ".join([command, *map(texts.shell, options)])
 
 
-def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
-    """How to get what the command was for, without touching the files in ``hurt``."""
+def spare_others(command: str, loss: Loss, hurt: Collection[str], *, has_other_way: bool) -> list[str]:
+    """How to get what the command was for, without touching the files in ``hurt``.
+
+    ``has_other_way``: the caller has a further way on, so none that only shows something is needed.
+    """
     place, effect = loss.place, loss.effect
-    own = [file.path for file in loss.files if file.path not in hurt and any(o.kind in _ITS_OWN for o in file.owners)]
+    own = [file.path for file in loss.files if file.path not in hurt and _has_own_work(file)]
     if all(file.is_deleted for file in loss.files):
         version = texts.shell(f"HEAD:{min(hurt)}")
         return [f"Leave it deleted. To read the committed version:  {_git_in(place)} show {version}"]
@@ -130,10 +170,10 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
             unstage = _git(place, "reset --quiet", [*hurt])
             abort = _git_in(place) + command.removeprefix("git")
             return [f"Unstage it, then repeat {abort} and commit nothing in between:  {unstage}"]
-    elif command == "git pull" and not any(one.kind == "agent" for file in loss.files for one in file.owners):
+    elif command == "git pull" and not any(one.is_live for file in loss.files for one in file.owners):
         return [f"To pull and leave it where it is:  {_git_in(place)} pull --ff-only --no-rebase --no-autostash"]
     elif command in ("git pull", "git rebase", "git merge"):
-        return [worktree(place)]
+        return []  # nothing else updates this checkout's branch
     elif (mixed := _mixed(loss, hurt)) and isinstance(effect, Discards):
         return [_for_own_lines(place, effect, sorted([*own, *mixed]))]
     elif mixed and isinstance(effect, Writes):
@@ -142,14 +182,18 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str]) -> list[str]:
         return [f"Only your own files:  {way}"]
     if all(file.ignored for file in loss.files if file.path in hurt):
         return [f"Git ignores it, so no commit has a copy. To see what is there:  ls -l -- {_files_in(place, [*hurt])}"]
-    ways = [f"To see whose changes they are:  {_ours(place)} diff --stat"]
+    ways = [] if has_other_way else [f"To see whose changes they are:  {_ours(place)} diff --stat"]
     if all(_may_stash(file) for file in loss.files):
         ways.insert(0, f"To set it aside, which needs no yes:  {_git_in(place)} stash -u")
     return ways
 
 
+def _has_own_work(file: File) -> bool:
+    return any(owner.relation in _ITS_OWN for owner in file.owners)
+
+
 def _may_stash(file: File) -> bool:
-    return not file.ignored and all(owner.kind in ("own", "inherited") for owner in file.owners)
+    return not file.ignored and all(owner.relation in (Relation.OWN, *rights.INHERITED) for owner in file.owners)
 
 
 def _for_own_lines(place: Place, effect: Discards, paths: Sequence[str]) -> str:
@@ -191,11 +235,11 @@ def _for_files(command: str, loss: Loss, paths: Sequence[str]) -> str:
             return ""
 
 
-def stage_own(staging: PartialStaging) -> list[str]:
+def stage_own(staging: PartialStaging) -> str:
     if not staging.own:
-        return [f"To see what is staged:  {_git(staging.place, 'diff --cached', staging.paths)}"]
+        return f"To see what is staged:  {_git(staging.place, 'diff --cached', staging.paths)}"
     verb = "reset --quiet" if staging.unstages else "add"
-    return [f"Only your own files:  {_git(staging.place, verb, staging.own)}"]
+    return f"Only your own files:  {_git(staging.place, verb, staging.own)}"
 
 
 def catch_up(stale: StaleIndex) -> str:
@@ -241,42 +285,11 @@ def keep_commits(dropped: DroppedCommits) -> str:
     return f"Keep them under another name first:  {git} branch {texts.shell(name)} {branch}"
 
 
-def fast_forward(moved: CheckedOutBranch) -> str:
+def fast_forward(moved: CheckedOutBranch) -> list[str]:
     if not moved.to:
-        return "To see who has it checked out:  git worktree list"
+        return ["To see who has it checked out:  git worktree list"]
     way = f"Move it together with its files:  git -C {texts.shell(moved.root)} merge --ff-only {texts.shell(moved.to)}"
-    return f"To test your branch and land it:  synapse-git land\n{way}" if moved.is_main else way
-
-
-def past_the_guard(command: str, left: str) -> str:
-    return (
-        f"{command} would bypass the guard, which protects everybody's work. Leave {left}.\n"
-        "If the guard seems broken:  synapse-git doctor"
-    )
-
-
-def instead_of_damage(command: str, damage: Damage) -> str:
-    path = repo_paths.show(damage.path)
-    match damage.part:
-        case "git hooks":
-            return past_the_guard(command, "its hooks as they are")
-        case "agent hooks":
-            why = f"{command} would remove {path}, which holds the guard's agent hooks."
-            folder = texts.shell(os.path.basename(os.path.dirname(damage.path)))
-            way = f"Leave it out:  -e {folder}" if command == "git clean" else "To check them:  synapse-git doctor"
-        case "live lock":
-            why = f"{command} would remove {path}, which a running Git command holds."
-            way = f"Wait for it:  while [ -e {texts.shell(damage.path)} ]; do sleep 1; done"
-        case "worktree record":
-            why = f"{command} would damage {path}, which ties a worktree to its repository."
-            way = "To remove a worktree with its record:  git worktree remove PATH"
-        case "config":
-            why = f"{command} would change {path} without the guard's checks."
-            way = "Change one setting at a time:  git config KEY VALUE"
-        case "git dir":
-            why = f"{command} would damage {path}, which holds everybody's commits, branches and staged work."
-            way = "For a fresh start, make another repository:  git init ../NAME"
-    return f"{why}\n{way}"
+    return ["To test your branch and land it:  synapse-git land", way] if moved.is_main else [way]
 
 
 def _git(place: Place, verb: str, paths: Sequence[str]) -> str:

@@ -1,0 +1,218 @@
+"""Collect all that stands against a tool call: by the rules, the claims, other agents' lines, and its commits."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from synapse_git.agents.rights import Verdict
+from synapse_git.base.errors import CheckoutError, Refused
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.checks import claim_findings, given_answers, named_writers, takeover_calls, whole_writes
+from synapse_hub.guard.calls.checks.edit_claims import EditClaims
+from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
+from synapse_hub.guard.calls.checks.given_answers import Edits, GivenAnswers
+from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent import edit_preview
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.records import staging_notes
+from synapse_hub.guard.claims import problems
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.git.change_checks import Inspection
+from synapse_hub.guard.rules import lookup
+from synapse_hub.guard.rules.commands import resolve
+from synapse_hub.guard.rules.files import file_lookups, git_dir_lookups
+from synapse_hub.guard.rules.model.facts import Claimed, File, Finding, ForeignWorktree, Question, Rewind
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.verdicts import objections
+from synapse_hub.guard.rules.verdicts.decision import Decision, decide
+from synapse_hub.guard.sessions.takeover_consent import TakeoverConsent
+from synapse_hub.guard.shell.model.effects import Step, Unknown, Writes
+from synapse_hub.guard.work.checkouts import Located
+from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
+
+
+@dataclass(frozen=True)
+class Sources:
+    """The parts of the guard in which findings are looked up. All calls share it."""
+
+    after_commit: AfterCommit
+    commits: ForeseenCommits
+    sweeps: RefusedSweeps
+    takeovers: TakeoverConsent
+    shared_files: SharedFiles
+    edit_claims: EditClaims
+    answers: GivenAnswers
+
+
+class CallFindings:
+    """The findings of one call. They grow with `collect`, and stay readable if that fails.
+
+    ``git_steps``: its Git commands, each with its checkout. ``to_claim``: the files that an edit has to claim.
+    ``commits``: those that it is foreseen to make.
+    ``kept_edits``: the person's, if the call needs an approval only for a switch or a stash that keeps them.
+    """
+
+    def __init__(self, sources: Sources, scene: Scene, run: HookRun, intent: Intent, *, can_confirm: bool) -> None:
+        self.findings: list[Finding] = []
+        self.git_steps: list[tuple[Checkout, Step]] = []
+        self.to_claim: list[Located] = []
+        self.commits: list[Inspection] = []
+        self.kept_edits: Edits | None = None
+        self._sources = sources
+        self._scene = scene
+        self._run = run
+        self._intent = intent
+        self._can_confirm = can_confirm
+
+    def decide(self) -> Decision:
+        """Decide on what has been found so far."""
+        return decide(objections.collect(self.findings), can_confirm=self._can_confirm)
+
+    @property
+    def writes_files(self) -> bool:
+        """Does the call write files? One that only stashes, resets or removes gives their holder nothing to do."""
+        effects = (effect for step in self._intent.steps for effect in step.effects)
+        return bool(self._intent.edits) or any(isinstance(effect, Writes) for effect in effects)
+
+    def collect(self, shared: Sequence[SharedFile], *, has_history: bool) -> None:
+        """Look everything up, but stop early once the call is refused for good. Raises: SynapseError, OSError."""
+        scene, intent = self._scene, self._intent
+        self._by_rules(has_history=has_history)
+        self._by_claims()
+        if self.decide().verdict is Verdict.FINAL:
+            return
+        self._drop_if_answered()
+        self._for_the_person()
+        self.findings += named_writers.findings(scene, intent.commands)
+        self.findings += self._sources.shared_files.findings(scene, shared, intent, self._run.event)
+        if intent.is_edit:
+            self._by_claims_of_edit(shared)
+        verdict = self.decide().verdict
+        if verdict is Verdict.FINAL:
+            return
+        # Which files the call names decides what its commits may take.
+        staging_notes.note_names(scene, self.git_steps, may_not_run=verdict is not Verdict.ALLOW or scene.git_refuses)
+        self.commits = self._sources.commits.inspect(scene, self.git_steps, hookless=self._run.hookless)
+        for commit in self.commits:
+            self.findings += commit.findings
+
+    def _by_rules(self, *, has_history: bool) -> None:
+        scene, sources = self._scene, self._sources
+        self.findings += self._of_named_files(self._run.event.arguments if has_history else None)
+        scene.steps = list(resolve.settled(self._intent.steps))
+        for checkout, named in staging_notes.named_files(scene).items():
+            sources.sweeps.before_staging(scene.agent, checkout, self._run.event.command, named)
+        for step in scene.steps:
+            is_known = any(not isinstance(effect, Unknown) for effect in step.effects)
+            if is_known and step.is_git and step.directory and (here := scene.checkout(step.directory)):
+                sources.after_commit.look(here)
+                self.git_steps.append((here, step))
+            for finding in lookup.findings(scene, step):
+                if not (isinstance(finding.fact, Rewind) and sources.commits.takes_back_reset(scene, step)):
+                    self.findings.append(finding)
+
+    def _of_named_files(self, arguments: object) -> list[Finding]:
+        """What stands against the files that a tool or a patch names. ``arguments``: None without a history."""
+        scene, intent = self._scene, self._intent
+        if not intent.edits:
+            return []
+        facts = [*git_dir_lookups.changed(scene, intent.edits, removes=False)]
+        for here, paths in scene.checkouts.locate(intent.edits):
+            if here is not scene.home:
+                self._sources.after_commit.look(here)
+            facts += file_lookups.place(scene, here, intent.edits[0])
+            if arguments is not None:
+                facts += whole_writes.losses(scene, here, intent, arguments)
+            if not intent.is_edit:  # a plain edit meets the claims when it takes its own
+                scene.touch(here, paths, spelled=True)
+        return [Finding("this edit", fact) for fact in facts]
+
+    def _by_claims(self) -> None:
+        """Check the files that the call's commands change. What is known here needs no answer of another hub."""
+        scene, by_rules = self._scene, self.decide()
+        # A check of the claims counts as working there, which would let a second attempt through.
+        foreign = {finding.fact.root for finding in self.findings if isinstance(finding.fact, ForeignWorktree)}
+        is_refused = by_rules.verdict is Verdict.FINAL
+        for here, touched in scene.touched.values():
+            if here.root in foreign or (is_refused and claim_findings.asks_another_hub(scene, here)):
+                continue
+            giving_way = self._giving_way(here)
+            paths = [path for path in touched if path not in giving_way]
+            held = claim_findings.held_by_edits(scene, here, paths)
+            others = [path for path in paths if path not in held]
+            found = [*claim_findings.of_others(scene, here, others, is_edit=self.writes_files)]
+            held = self._without_judged(here, held, by_rules) if held else {}
+            found += claim_findings.of_held(scene, here, held, is_edit=self.writes_files, quotes=False)
+            self._add_claims(found, by_rules)
+
+    def _without_judged(self, here: Checkout, held: dict[str, File], by_rules: Decision) -> dict[str, File]:
+        """Leave out the files whose holders' lines the rules have judged, since their claims add nothing to that."""
+        judged = claim_findings.judged_lines(here.root, objections.collect(self.findings))
+        refused = claim_findings.judged_lines(here.root, [ruling.objection for ruling in by_rules.rulings])
+        targets = [effect.path for step in self._intent.steps for effect in step.effects if isinstance(effect, Writes)]
+        written = set(self._scene.work.files(here, [*targets, *self._intent.edits]))
+        rest = {}
+        for spelled, file in held.items():
+            # That the rules let a file move, or go into an autostash, gives no right to write it.
+            known = refused if file.path in written else judged
+            if any((holder.name, file.path) not in known for holder in file.owners):
+                rest[spelled] = file
+        return rest
+
+    def _by_claims_of_edit(self, shared: Sequence[SharedFile]) -> None:
+        """An edit claims all its files, except those that another agent keeps."""
+        scene, so_far = self._scene, self.decide()
+        edited = scene.checkouts.locate(self._intent.edits)
+        quotes = edit_preview.only_quotes(self._run.event.arguments)
+        for here, paths in edited:
+            giving_way = self._sources.edit_claims.giving_way(scene.agent, here, shared)
+            exclusive = [path for path in paths if path not in giving_way]
+            held = claim_findings.held_by_edits(scene, here, exclusive)
+            found = [*claim_findings.of_held(scene, here, held, is_edit=True, quotes=quotes)]
+            if found or so_far.rulings or EditClaims.takes_several_steps(edited, shared):
+                # Otherwise taking the claim is check enough.
+                found += claim_findings.of_others(
+                    scene, here, [path for path in exclusive if path not in held], is_edit=True
+                )
+            self._add_claims(found, so_far)
+            self.to_claim.append(Located(here, [path for path in paths if path not in held]))
+
+    def _add_claims(self, found: Sequence[Finding], so_far: Decision) -> None:
+        """Raises: Refused, if the claims could not be checked and nothing else stands against the call."""
+        for finding in found:
+            is_undecided = isinstance(finding.fact, Claimed) and not problems.is_decided(finding.fact.problem)
+            if isinstance(finding.fact, Claimed) and is_undecided and not so_far.rulings:
+                raise Refused(dict(finding.fact.problem))
+            if not is_undecided or so_far.verdict is not Verdict.FINAL:
+                self.findings.append(finding)
+
+    def _giving_way(self, here: Checkout) -> set[str]:
+        """Of the files that the call names, those in which only the holder's lines are protected."""
+        scene = self._scene
+        try:
+            files = scene.work.files(here, [path for path in self._intent.named if not os.path.isdir(path)])
+            return scene.claims.lines.giving_way(scene.agent, here, scene.work.checkout(here).recorder, files)
+        except CheckoutError:  # without a history, nobody knows which lines those are
+            return set()
+
+    def _drop_if_answered(self) -> None:
+        """An approval of a plain switch or stash lasts for the turn, while the person's edits stay the same."""
+        decision = self.decide()
+        if not given_answers.only_asks_about_kept_edits(decision):
+            return
+        edits = given_answers.persons_edits(self._scene, dict.fromkeys(here for here, _ in self.git_steps))
+        if self._sources.answers.covers(self._scene.agent, edits):
+            self.findings = []
+        else:
+            self.kept_edits = edits
+
+    def _for_the_person(self) -> None:
+        """Add the person's claims that the call meets, and its takeovers."""
+        scene, stakes = self._scene, []
+        for here, paths in (*scene.checkouts.locate(self._intent.edits), *scene.touched.values()):
+            stakes += scene.claims.persons.questions(scene.agent, here, paths)
+        stakes += takeover_calls.questions(self._sources.takeovers, scene.agent, self._intent.commands)
+        self.findings += [Finding("", Question(stake)) for stake in dict.fromkeys(stakes)]

@@ -1,0 +1,68 @@
+"""Find the lines that an undo or a redo would take although they have passed to another agent.
+
+Both choose lines by who wrote them. So a right to the writer's work is not enough, even for the writer itself.
+Nothing here asks another hub, so it may run while the checkout is locked.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+
+from synapse_git.changes.undo import held_lines
+from synapse_git.changes.undo.held_lines import Targets
+from synapse_git.changes.undo.request import Request
+from synapse_git.changes.work.checkout_work import FileWork, Work
+from synapse_git.changes.work.relations import Viewpoint
+from synapse_git.history.lines.writers import Writer
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.claims.line_claims import LineClaims
+
+BySuccessor = Mapping[str, Sequence[str]]
+"""For each successor, the files in which it would lose lines."""
+
+_IsHurt = Callable[[FileWork, set[Writer]], bool]
+
+
+def taken_by_undo(claims: LineClaims, here: Checkout, request: Request, work: Work, targets: Targets) -> BySuccessor:
+    """Look at the planned writes of an undo."""
+
+    def is_hurt(file: FileWork, passed: set[Writer]) -> bool:
+        # The writer may have added more since. Then only the text tells which of its changes would go.
+        has_passed_all = not any(map(request.selects, file.owners - passed))
+        return has_passed_all or held_lines.loses_changes(file, targets[file.path], passed)
+
+    return _taken(claims, here, request, map(work.file, targets), is_hurt)
+
+
+def taken_by_redo(claims: LineClaims, here: Checkout, request: Request, work: Work, targets: Targets) -> BySuccessor:
+    """The same for reversing the undo of ``request.writer``."""
+
+    def is_hurt(file: FileWork, passed: set[Writer]) -> bool:
+        return held_lines.loses_changes(file, targets[file.path], passed)
+
+    return _taken(claims, here, request, map(work.file, targets), is_hurt)
+
+
+def _taken(
+    claims: LineClaims, here: Checkout, request: Request, files: Iterable[FileWork | None], is_hurt: _IsHurt
+) -> BySuccessor:
+    taken = defaultdict[str, list[str]](list)
+    for file in filter(None, files):
+        for successor, writers in _passed(claims, here, request, file).items():
+            if is_hurt(file, writers):
+                taken[successor].append(file.path)
+    return taken
+
+
+def _passed(claims: LineClaims, here: Checkout, request: Request, file: FileWork) -> dict[str, set[Writer]]:
+    """By successor, the undone writers whose changes it has in this file."""
+    # A run, or an agent without hooks, has passed lines only while it holds the file.
+    sessions, held = claims.sessions, claims.claims_on(here, file.path)
+    holders = [claim.owner for claim in held if not sessions.is_held_for(request.actor, claim)]
+    view = Viewpoint(sessions.actors, request.actor, holders)
+    passed = defaultdict[str, set[Writer]](set)
+    for writer in filter(request.selects, file.owners):
+        if successor := view.successor(writer):
+            passed[successor].add(writer)
+    return passed

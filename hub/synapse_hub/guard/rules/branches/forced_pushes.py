@@ -1,0 +1,73 @@
+"""Who is hurt when a push overwrites or deletes a branch of a remote."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from synapse_git.agents import rights
+from synapse_git.merging import merged_branches
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.branches import push_rewrites, rev_lists
+from synapse_hub.guard.rules.commands.resolve import setting
+from synapse_hub.guard.rules.head import named_commits
+from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, ForcedPermanentBranch
+from synapse_hub.guard.rules.model.owners import OWN
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.effects import ForcePushes, Merges, MovesHead
+
+
+def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
+    """By the remote's branch as it was last fetched or pushed. Git's hook judges what cannot be foreseen here."""
+    if effect.source and any(isinstance(one, MovesHead | Merges) for _, one in scene.earlier_effects(here)):
+        return
+    current = refs.branch(here.git_dir)
+    branch = effect.branch or current
+    keys = (f"branch.{current}.pushremote", "remote.pushdefault", f"branch.{current}.remote")
+    remote = effect.remote or next(filter(None, (setting(here.root, key) for key in keys)), "origin")
+    default = "" if effect.branch or effect.remote else git.output(here.root, "for-each-ref", *_push_ref(current))
+    old = git.commit_id(here.root, default or f"refs/remotes/{remote}/{branch}")
+    new = git.commit_id(here.root, effect.source) if effect.source else ""
+    if old and (new or not effect.source):
+        yield from overwritten(scene, here, remote, branch, old, new)
+
+
+def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:
+    """A remote's ``branch`` goes from the commit ``old`` to ``new``, or is deleted. A rebased commit is not dropped."""
+    if push_rewrites.forces_permanent_branch(here, branch, old, new):
+        yield ForcedPermanentBranch(branch)
+    if new:
+        replaced = push_rewrites.replaced_by_base(here, branch, old, new)
+        span = ["--cherry-pick", "--right-only", "--no-merges", f"{new}...{old}", "--not", *replaced]
+    else:
+        kept = [f"--exclude={remote}/{branch}", *rev_lists.remote_refs(scene), *rev_lists.local_refs(scene)]
+        span = [old, "--not", *kept]
+    dropped = rev_lists.commits(here, *span)
+    makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}
+    inherited = [commit for commit, maker in makers.items() if maker.relation in rights.INHERITED]
+    rewritten = _rewritten(here, inherited, old, new) if new and inherited else set()
+    makers = {commit: maker for commit, maker in makers.items() if commit not in rewritten}
+    authors = frozenset(makers.values())
+    if authors <= {OWN}:
+        return
+    if not merged_branches.is_merged(here.root, old, [new] if new else rev_lists.integration_tips(here, old)):
+        yield DroppedCommits(
+            branch, authors, remote, commits=named_commits.of_others(here, makers), is_deletion=not new
+        )
+
+
+def _rewritten(here: Checkout, commits: Sequence[str], old: str, new: str) -> set[str]:
+    """Those of ``commits`` in ``old`` that were amended, squashed or rebased into ``new``, as far as that can be told.
+
+    HEAD has had them, and the commits that replace them change some of the same files.
+    """
+    visited = {entry.commit for entry in refs.head_log(here.git_dir, rev_lists.MAX_COMMITS)}
+    never_had = rev_lists.commits(here, *commits, "--ignore-missing", "--not", *visited)
+    changed = rev_lists.files_of(here, f"{old}..{new}")
+    return {
+        one for one in commits if one not in never_had and not changed.isdisjoint(rev_lists.files_of(here, f"{one}^!"))
+    }
+
+
+def _push_ref(branch: str) -> tuple[str, str]:
+    return "--format=%(push)", f"refs/heads/{branch or 'HEAD'}"

@@ -1,0 +1,53 @@
+"""Judge what is already under way, as in Git's hooks and our own commands, where nobody can be prompted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from synapse_git.agents.rights import Verdict
+from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.rules.model.facts import Finding
+from synapse_hub.guard.rules.verdicts import objections
+from synapse_hub.guard.rules.verdicts.decision import decide
+from synapse_hub.guard.rules.wording import explanations, questions
+from synapse_hub.guard.rules.wording.holder_advice import Reader
+from synapse_hub.guard.sessions.approvals import ApprovalWithinCall
+from synapse_hub.guard.sessions.registry import Sessions
+
+
+def reader(sessions: Sessions, agent: str) -> Reader:
+    """Describe the agent for which a decision is worded."""
+    return Reader(sessions.env, agent, sessions.is_woken(agent))
+
+
+def refuse_if_final(sessions: Sessions, agent: str, findings: Iterable[Finding]) -> None:
+    """For a dry run, about which nobody is asked. Raises: Denied, if no approval could let the real run through."""
+    decision = decide(objections.collect(findings), can_confirm=ApprovalWithinCall(sessions.env, agent).can_confirm)
+    if decision.verdict is Verdict.FINAL:
+        raise Denied(explanations.explain(decision, reader(sessions, agent)))
+
+
+def enforce(sessions: Sessions, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:
+    """Return if the running call of ``agent`` may go on. If it lacks an approval, leave the question for its repeat.
+
+    ``is_logged``: see `Denied`.
+
+    Raises:
+        Denied: it may not.
+    """
+    collected = objections.collect(findings)
+    if decide(collected, can_confirm=True).verdict is Verdict.ALLOW:
+        return  # without reading the running call
+    approval = ApprovalWithinCall(sessions.env, agent)
+    decision, for_agent = decide(collected, can_confirm=approval.can_confirm), reader(sessions, agent)
+    if decision.verdict is Verdict.FINAL:
+        raise Denied(explanations.explain(decision, for_agent), is_logged=is_logged)
+    stakes = questions.of(decision, for_agent)
+    if all(map(approval.has_yes, stakes)):
+        return
+    explanation = explanations.explain(decision, for_agent)
+    if decision.verdict is Verdict.CONFIRM:
+        way = approval.offer(stakes, explanations.who_is_idle(decision))
+    else:
+        way = approval.leave_question(stakes)
+    raise Denied(explanation._replace(approval=way))

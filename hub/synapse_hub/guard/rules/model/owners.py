@@ -1,0 +1,95 @@
+"""Whose something is, seen from the agent that acts: a row of the table of rights, and a name for the texts."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+from synapse_git.agents import agent_names
+from synapse_git.agents.rights import Relation
+from synapse_git.changes.work.relations import Viewpoint
+from synapse_git.history.lines.writers import YOU, Writer, sessions_of
+
+
+@dataclass(frozen=True, order=True)
+class Owner:
+    """The holder of lines, a commit, a stash entry, an operation, a worktree or a process.
+
+    ``name``: of a live agent, of a sibling, or of the session that has left lines over.
+    ``guess``: if the writer is only a guess that this agent may correct, its name for `adopt`.
+    ``may_be_persons``: the lines count as a live agent's, although the person may have saved them.
+    ``ended``: the ended session that made it. ``giver``: who has passed it on. These two only change the words.
+    """
+
+    relation: Relation
+    name: str = ""
+    guess: str = ""
+    may_be_persons: bool = False
+    ended: str = field(default="", compare=False)
+    giver: str = field(default="", compare=False)
+
+    @property
+    def is_live(self) -> bool:
+        """Is it another agent whose session has not ended?"""
+        return self.relation.is_live
+
+
+OWN = Owner(Relation.OWN)
+PERSON = Owner(Relation.PERSONS)
+
+
+def of_live(name: str, view: Viewpoint) -> Owner:
+    """The owner for another agent that is known to be there. A script that only holds claims counts as working."""
+    relation = view.relation_to(name)
+    return Owner(relation if relation.is_live else Relation.WORKING, name)
+
+
+def of_named(name: str, view: Viewpoint, root: str) -> Owner:
+    """The owner for a writer that one of our commands names, in the checkout at ``root``."""
+    if name == YOU:
+        return PERSON
+    if view.may_act_for(name, root):
+        return OWN
+    return of_live(name, view) if view.is_open(name) else replace(PERSON, ended=name)
+
+
+def of_writer(writer: Writer, view: Viewpoint) -> Owner:
+    """Find the relation of the viewing agent to a line's writer, and add how sure that writer is."""
+    agent, relation = view.agent, view.relation(writer)
+    if successor := view.successor(writer):
+        if agent_names.related(successor, agent):
+            return OWN if relation is Relation.OWN else Owner(Relation.PASSED, giver=writer.name)
+        writer = Writer((successor,))
+    if writer.adopted_from and writer.may_be(agent):
+        return replace(of_writer(Writer(writer.adopted_from, "probably"), view), guess="")
+    if writer.how == "git":
+        return Owner(Relation.GIT)
+
+    others = [name for name in writer.agents if not agent_names.related(name, agent)]
+    live = [of_live(name, view) for name in others if view.is_open(name)]
+    sessions = " or ".join(sessions_of(writer.agents))
+    guess = sessions if others and (writer.is_guess or writer.is_uncertain) else ""
+    if writer.is_doubtful:  # it may be the person's, so it is never the agent's own or left over
+        if live and len(others) == len(writer.agents):
+            return replace(_best_protected(live), may_be_persons=True)
+        return Owner(Relation.DOUBTFUL)
+    if not writer.may_be(agent):
+        if live:
+            return replace(_best_protected(live), guess=guess)
+        if relation is Relation.LEFT_OVER:
+            return Owner(Relation.LEFT_OVER, sessions)
+        return Owner(Relation.PERSONS, ended=sessions)
+    if others or writer.seen:
+        return Owner(Relation.DOUBTFUL, guess=guess)
+    return _of_own_writer(writer, agent)
+
+
+def _of_own_writer(writer: Writer, agent: str) -> Owner:
+    if writer.inherited:
+        return Owner(Relation.PASSED)
+    if writer.is_by_a_sibling_of(agent):
+        return Owner(Relation.SIBLING, writer.subagent)
+    return Owner(Relation.BACKGROUND) if writer.how == "background" else OWN
+
+
+def _best_protected(candidates: list[Owner]) -> Owner:
+    return max(candidates, key=lambda owner: owner.relation)

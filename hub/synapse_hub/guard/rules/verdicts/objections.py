@@ -1,0 +1,343 @@
+"""Turn each finding into an objection: whose work the call would touch, and with which verb. Pure.
+
+Nothing here knows what a holder's relation allows. `decision` looks that up.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Any, NamedTuple, assert_never
+
+from synapse_git.agents.rights import Relation, Verb
+from synapse_git.base import repo_paths
+from synapse_hub.guard.claims import problems
+from synapse_hub.guard.rules.model.facts import (
+    AtWork,
+    ChangedLines,
+    CheckedOutBranch,
+    Claimed,
+    Commit,
+    Conflict,
+    Damage,
+    DroppedCommits,
+    Fact,
+    File,
+    Finding,
+    ForcedPermanentBranch,
+    ForeignProcess,
+    ForeignWorktree,
+    GitChange,
+    HeadMove,
+    Landing,
+    Loss,
+    NamedWork,
+    Operation,
+    PartialStaging,
+    Privileged,
+    PrunedWorktree,
+    PushToMain,
+    Question,
+    RemovedFolders,
+    RemovedRepositories,
+    RevertingCommit,
+    Rewind,
+    Setting,
+    SignalledProcesses,
+    StagedFile,
+    StaleIndex,
+    Stash,
+    StashEntry,
+    Unchecked,
+    UsedWorktree,
+)
+from synapse_hub.guard.rules.model.owners import PERSON, Owner
+from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
+
+# Settings that decide whether Git finds the repository and its files.
+STRUCTURAL_SETTINGS = ("core.bare", "core.worktree", "core.repositoryformatversion")
+_IDENTITY = ("user", "author", "committer")
+
+
+class Final(Enum):
+    """The only reasons for which no approval helps. docs/reference/consent.md lists them in this order."""
+
+    HOLDER_WORKS = auto()
+    CLAIMED = auto()
+    ALWAYS_DENIED = auto()
+    UNCHECKED = auto()
+    NEEDS_CORRECTION = auto()
+    NOBODY_TO_ASK = auto()
+
+
+class Harm(NamedTuple):
+    """What a call would do to one holder. ``item``: the file, stash entry or PID, if it is about a single one."""
+
+    holder: Owner
+    verb: Verb
+    item: str = ""
+
+
+@dataclass(frozen=True)
+class Objection:
+    """What may stand against a call. ``final``: it is refused whoever the holders are.
+
+    ``names_holder``: the call names the holder, so it is no accident. ``anybody_asks``: then an agent that nobody
+    attends may ask too.
+    """
+
+    finding: Finding
+    harms: tuple[Harm, ...] = ()
+    final: Final | None = None
+    names_holder: bool = False
+    anybody_asks: bool = False
+
+    @property
+    def fact(self) -> Fact:
+        return self.finding.fact
+
+
+def collect(findings: Iterable[Finding]) -> list[Objection]:
+    """Make the objections to one call."""
+    return [against(finding) for finding in _with_signals_joined(findings)]
+
+
+def against(finding: Finding) -> Objection:
+    """Make the objection for one finding. It may be empty."""
+    fact = finding.fact
+    harms = tuple(dict.fromkeys(_harms(fact)))
+    if isinstance(fact, NamedWork):
+        return Objection(finding, harms, names_holder=True, anybody_asks=fact.is_joint)
+    return Objection(finding, harms, _final(fact))
+
+
+def _harms(fact: Fact) -> Iterable[Harm]:  # noqa: C901 - one case for each kind of fact
+    match fact:
+        case Loss():
+            return _of_loss(fact)
+        case ChangedLines():
+            return _of_lines(fact)
+        case Claimed(held=files):
+            return _in_files(files, Verb.EDIT if fact.is_edit else Verb.SET_ASIDE)
+        case GitChange(work=work):
+            return of_commit(work)
+        case NamedWork():
+            return _of_named_work(fact)
+        case Stash():
+            return _of_stash(fact)
+        case HeadMove():
+            return _of_head_move(fact)
+        case Conflict(paths=paths, at_work=at_work):
+            return _under(at_work) if paths else ()
+        case Rewind():
+            return _of_rewind(fact)
+        case DroppedCommits(authors=authors):
+            return [Harm(author, Verb.DISCARD) for author in sorted(authors)]
+        case Operation(owner=owner, untouched=untouched):
+            return [Harm(owner, Verb.SET_ASIDE if untouched else Verb.TAKE)]
+        case UsedWorktree(at_work=at_work, sessions=sessions):
+            return [Harm(holder, Verb.DISCARD) for holder in (*at_work.agents, *sessions)]
+        case SignalledProcesses(foreign):
+            return [Harm(process.holder, Verb.STOP_PROCESS, str(process.pid)) for process in foreign if process.holder]
+        case RemovedRepositories() | RemovedFolders() | ForcedPermanentBranch() | PrunedWorktree():
+            return [Harm(PERSON, Verb.DISCARD)]
+        case Landing() | PushToMain() | PartialStaging() | Question():
+            return [Harm(PERSON, Verb.TAKE)]
+        case Setting() | Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch():
+            return ()
+        case StaleIndex() | RevertingCommit() | Unchecked():
+            return ()
+        case _:
+            assert_never(fact)
+
+
+def _final(fact: Fact) -> Final | None:
+    match fact:
+        case Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch():
+            return Final.ALWAYS_DENIED
+        case Setting() if _is_forbidden(fact):
+            return Final.ALWAYS_DENIED
+        case SignalledProcesses(foreign) if any(process.is_program for process in foreign):
+            return Final.ALWAYS_DENIED
+        case StaleIndex() | RevertingCommit():
+            return Final.NEEDS_CORRECTION
+        case Unchecked():
+            return Final.UNCHECKED
+        case Claimed(problem=problem, held=()) | GitChange(problem=problem) if problem:
+            return _of_problem(problem)
+        case _:
+            return Final.CLAIMED if _meets_typed_claim(fact) else None
+
+
+def _of_problem(problem: Mapping[str, Any]) -> Final:
+    if problem.get("conflicts"):
+        return Final.CLAIMED if problems.deliberate(problem) else Final.HOLDER_WORKS
+    return Final.UNCHECKED if problems.lacks_verdict(problem) else Final.NEEDS_CORRECTION
+
+
+def _meets_typed_claim(fact: Fact) -> bool:
+    """Would the call change a whole checkout in which an agent has typed a claim?"""
+    match fact:
+        case HeadMove(at_work=at_work, only_advances=False) | UsedWorktree(at_work=at_work):
+            return at_work.has_typed_claim
+        case Conflict(paths=paths, at_work=at_work):
+            return bool(paths) and at_work.has_typed_claim
+        case Rewind(at_work=at_work):
+            return _has_others_commit(fact) and at_work.has_typed_claim
+        case _:
+            return False
+
+
+def _is_forbidden(setting: Setting) -> bool:
+    key, value, scope = setting.effect.key, setting.effect.value, setting.effect.scope
+    section = key.partition(".")[0]
+    if key in ("core.hookspath", "core"):
+        return scope != "command" or setting.others
+    if section == "synapse":
+        return scope != "command"
+    if scope != "shared":
+        return False
+    if key in STRUCTURAL_SETTINGS:
+        return (key, value) != ("core.bare", "false")
+    return section in _IDENTITY and setting.linked
+
+
+# ---- uncommitted work ----
+
+
+def _in_files(files: Iterable[File], verb: Verb) -> Iterator[Harm]:
+    for file in files:
+        for owner in sorted(file.owners):
+            yield Harm(owner, verb, file.path)
+
+
+def _of_loss(loss: Loss) -> Iterator[Harm]:
+    if isinstance(loss.effect, Writes) and loss.effect.in_place and not loss.uncopied:
+        return  # `ChangedLines` and `Claimed` cover an edit in place
+    for file in loss.files:
+        yield from _in_files([file], _verb_of_loss(loss, file))
+
+
+def _verb_of_loss(loss: Loss, file: File) -> Verb:
+    effect = loss.effect
+    if loss.is_carried:
+        return Verb.CARRY
+    if isinstance(effect, Removes) and effect.moved_to and repo_paths.covers(loss.place.root, effect.moved_to):
+        return Verb.SET_ASIDE
+    if loss.comes_back == "clean" or (file.survives and loss.comes_back != "unstaged"):
+        return Verb.SET_ASIDE
+    is_stash = isinstance(effect, Discards) and effect.source == "stash"  # as mild as naming each file
+    return Verb.TAKE if loss.by_name or is_stash else Verb.DISCARD
+
+
+def _of_lines(changed: ChangedLines) -> Iterator[Harm]:
+    for line in changed.lines:
+        for holder in sorted(line.holders):
+            yield Harm(holder, Verb.BUILD_ON if line.is_built_on else Verb.EDIT, changed.path)
+
+
+def of_commit(commit: Commit) -> Iterator[Harm]:
+    """List whose changes a commit takes, and whether it means to."""
+    for file in commit.files:
+        for owner in sorted(file.owners):
+            # Where one has rewritten the other's lines, neither's changes can be committed alone.
+            if commit.names_writers and owner in file.joined and owner.relation is not Relation.STARTER:
+                yield Harm(owner, Verb.BUILD_ON, file.path)
+            elif _counts_as_named(owner, file, commit):
+                yield Harm(owner, Verb.COMMIT_BY_NAME, file.path)
+            else:
+                yield Harm(owner, Verb.SWEEP_INTO_COMMIT, file.path)
+
+
+def _counts_as_named(owner: Owner, file: StagedFile, commit: Commit) -> bool:
+    """Is it clear that the commit is meant to have this owner's lines?"""
+    if commit.persons_index:
+        return True
+    if owner == PERSON:  # an agent that has lines in the file may have named it only for those
+        return file.touched_up or (file.named and not file.shared)
+    if owner.relation is Relation.LEFT_OVER and (file.shared or not commit.has_own_work):
+        return True
+    return file.named
+
+
+def _of_named_work(work: NamedWork) -> Iterator[Harm]:
+    yield Harm(work.holder, Verb.TAKE)
+    if work.action == "adopt":  # who wrote a line is the person's to say, whoever has it now
+        yield Harm(PERSON, Verb.TAKE)
+
+
+def _of_stash(stash: Stash) -> Iterator[Harm]:
+    if stash.effect.verb == "apply" and stash.certain:
+        return
+    for entry in stash.entries:
+        yield Harm(entry.maker, _verb_for_maker(entry), entry.id)
+        if not entry.is_lost:
+            continue
+        for file in entry.files:
+            owners = frozenset(owner for owner in file.owners if owner.relation is not Relation.BACKGROUND)
+            if not file.survives:
+                yield from _in_files([file._replace(owners=owners)], Verb.DISCARD)
+
+
+def _verb_for_maker(entry: StashEntry) -> Verb:
+    """Where the lines of an entry are not known, they count as its maker's."""
+    if entry.is_lost:
+        return Verb.TAKE if entry.files else Verb.DISCARD
+    writers = {owner.name for file in entry.files for owner in file.owners}
+    only_returns_others_work = entry.maker.is_live and bool(writers) and entry.maker.name not in writers
+    return Verb.CARRY if only_returns_others_work else Verb.TAKE
+
+
+# ---- HEAD and branches ----
+
+
+def _under(at_work: AtWork) -> Iterator[Harm]:
+    for agent in at_work.agents:
+        yield Harm(agent, Verb.TAKE)
+    for path in at_work.edited:
+        yield Harm(PERSON, Verb.TAKE, path)
+
+
+def _of_head_move(move: HeadMove) -> Iterator[Harm]:
+    how, edited = move.effect.how, move.at_work.edited
+    for agent in move.at_work.agents:
+        if move.only_advances and agent.relation is not Relation.STARTER:
+            yield Harm(agent, Verb.BUILD_ON)
+        else:
+            yield Harm(agent, Verb.CARRY if move.is_carried or how == "rename" else Verb.TAKE)
+    if how == "pull":
+        edited = tuple(path for path in edited if path in move.incoming)
+    if not move.in_place and how != "rename":
+        yield from _under(AtWork(edited=edited))
+
+
+def _of_rewind(rewind: Rewind) -> Iterator[Harm]:
+    """Somebody else's commit is also the base of the uncommitted work in that checkout."""
+    for author in sorted(rewind.authors):
+        yield Harm(author, Verb.REWRITE_COMMIT)
+    if _has_others_commit(rewind):
+        edited = rewind.at_work.edited if PERSON in rewind.authors else ()
+        yield from _under(rewind.at_work._replace(edited=edited))
+
+
+def _has_others_commit(rewind: Rewind) -> bool:
+    return any(author.relation is not Relation.OWN for author in rewind.authors)
+
+
+def _with_signals_joined(findings: Iterable[Finding]) -> list[Finding]:
+    """Join the findings about signals into one, since a loop or ``xargs`` runs ``kill`` once for each PID."""
+    joined = []
+    foreign, own, command = dict[int, ForeignProcess](), set[int](), ""
+    for finding in findings:
+        if isinstance(finding.fact, SignalledProcesses):
+            foreign.update((process.pid, process) for process in finding.fact.foreign)
+            own.update(finding.fact.own)
+            if finding.fact.foreign:
+                command = finding.command
+        else:
+            joined.append(finding)
+    if foreign:
+        processes = tuple(foreign[pid] for pid in sorted(foreign))
+        joined.append(Finding(command, SignalledProcesses(processes, tuple(sorted(own)))))
+    return joined

@@ -1,0 +1,222 @@
+"""What a call would do to one live agent's work, for the person's question and for that agent's notice. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.agents.consent import Degree, Topic
+from synapse_git.agents.rights import Verb
+from synapse_git.base import repo_paths, texts
+from synapse_hub.guard.rules.model.facts import (
+    ChangedLines,
+    Claimed,
+    Conflict,
+    DroppedCommits,
+    Finding,
+    ForeignProcess,
+    GitChange,
+    HeadMove,
+    Loss,
+    NamedCommit,
+    NamedWork,
+    Operation,
+    Rewind,
+    SignalledProcesses,
+    Stash,
+    UsedWorktree,
+)
+from synapse_hub.guard.rules.verdicts.objections import Harm
+from synapse_hub.guard.rules.wording import phrases
+from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
+
+_MAX_NAMED_FILES = 10
+_VERBS_OF_EDITS = {
+    "quoting": "remove lines of",
+    "overwrite": "overwrite",
+    "command": "change",
+    "unknown": "overwrite",
+    "deletion": "delete",
+}
+
+
+class Deed(NamedTuple):
+    """``verb`` and ``thing`` complete "This would … its …". Without a thing it is the uncommitted work in ``paths``.
+
+    ``ids``: of the commits, stash entries or processes that an approval covers, under ``topic``.
+    ``lasts``: an approval also covers the holder's other lines, for this turn. ``warning``: a further sentence.
+    """
+
+    verb: str
+    degree: Degree
+    root: str = ""
+    paths: tuple[str, ...] = ()
+    thing: str = ""
+    ids: tuple[str, ...] = ()
+    topic: Topic = Topic.OTHER
+    lasts: bool = False
+    warning: str = ""
+
+
+def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - one case for each kind of work
+    """``harms``: those of the finding to one live agent."""
+    command, fact = finding.command, finding.fact
+    items = tuple(dict.fromkeys(harm.item for harm in harms))
+    lasts = not any(harm.holder.may_be_persons for harm in harms)
+    match fact:
+        case Loss():
+            return [_of_loss(fact, items, lasts=lasts)]
+        case ChangedLines(place, how=how):
+            return [Deed(_VERBS_OF_EDITS[how], Degree.EDIT, place.root, items, lasts=True)]
+        case Claimed(here, is_edit=is_edit):
+            return [Deed("change", Degree.EDIT if is_edit else Degree.KEEP, here.root, items, lasts=True)]
+        case GitChange(work=work):
+            return [Deed("commit", Degree.KEEP, work.place.root, items, lasts=True)]
+        case NamedWork():
+            return [_of_named_work(fact)]
+        case HeadMove(effect, place) if effect.merges:
+            return [Deed(f"run {command} --merge, which may leave conflicts in", Degree.EDIT, place.root)]
+        case HeadMove(effect, place, in_place=in_place):
+            changes_no_file = in_place and effect.how == "new branch"
+            degree = Degree.NONE if changes_no_file else Degree.KEEP
+            return [Deed(f"run {command} under", degree, place.root, lasts=True)]
+        case Conflict(place):
+            return [Deed(f"stop {command} at a conflict, beside", Degree.KEEP, place.root)]
+        case Rewind():
+            return [_of_rewind(fact, harms)]
+        case DroppedCommits():
+            return [_of_dropped_commits(fact, harms)]
+        case Stash():
+            return _of_stash(fact, harms)
+        case Operation(kind, place=place):
+            return [Deed("disturb", Degree.DISCARD, place.root, thing=f"unfinished {kind}", ids=(kind,))]
+        case UsedWorktree():
+            return [_of_worktree(fact, harms)]
+        case SignalledProcesses(foreign):
+            return [_of_processes(foreign, items)]
+        case _:
+            raise AssertionError(f"no agent holds {fact}")
+
+
+def in_words(deeds: Sequence[Deed], whose: str = "its") -> str:
+    """Such as ``delete its uncommitted work in a.py, and drop its commit "Add a tax"``."""
+    dropped = {deed.ids for deed in deeds if deed.degree is Degree.DISCARD}
+    parts = []
+    for deed in deeds:
+        if deed.degree is Degree.KEEP and deed.topic is Topic.BRANCH and deed.ids in dropped:
+            continue  # a hard reset both rewrites and drops
+        thing = deed.thing or "uncommitted work"
+        paths = sorted(
+            {path for other in deeds if (other.verb, other.thing) == (deed.verb, "") for path in other.paths}
+        )
+        if paths and not deed.thing:
+            thing += f" in {phrases.paths(paths, _MAX_NAMED_FILES)}"
+        parts.append(f"{deed.verb} {whose} {thing}")
+    return ", and ".join(dict.fromkeys(parts))
+
+
+def degree_of(loss: Loss) -> Degree:
+    """How much harm an approval of this loss covers."""
+    match loss.effect:
+        case Discards(source="stash"):
+            return Degree.KEEP
+        case Writes():
+            return Degree.EDIT
+        case Removes(moved_to=target) if target or loss.by_name:
+            return Degree.EDIT
+        case _:
+            return Degree.DISCARD
+
+
+def degree_of_action(work: NamedWork) -> Degree:
+    """The same for one of our commands."""
+    return {"commit": Degree.KEEP, "redo": Degree.EDIT, "split": Degree.EDIT}.get(work.action, Degree.DISCARD)
+
+
+def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Deed:
+    degree, verb = degree_of(loss), phrases.verb(loss)
+    if (degree, verb) == (Degree.EDIT, "discard"):  # the question keeps that word for the worst
+        verb = "delete"
+    if loss.uncopied:
+        warning = "No copy is kept of a file that is too large or excluded, so it could not be brought back."
+        return Deed(verb, degree, loss.place.root, paths, warning=warning)
+    return Deed(verb, degree, loss.place.root, paths, lasts=lasts)
+
+
+def _of_named_work(work: NamedWork) -> Deed:
+    deed = Deed(work.action, degree_of_action(work), work.place.root, work.paths)
+    match work.action:
+        case "adopt":
+            warning = f"{texts.said(work.receiver)} may then commit or discard that work."
+            return deed._replace(verb=f"give {texts.said(work.receiver)}", warning=warning)
+        case "split":
+            return deed._replace(verb="move to a new worktree")
+        case "redo":
+            return deed._replace(verb="bring back")
+        case _ if work.is_exact:
+            return deed._replace(thing=f"changes in {phrases.paths(work.paths, _MAX_NAMED_FILES)}")
+        case _:
+            return deed._replace(lasts=not work.is_joint)
+
+
+def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Deed:
+    root = rewind.place.root
+    if all(harm.verb is not Verb.REWRITE_COMMIT for harm in harms):
+        return Deed(f"rewrite {phrases.commits(rewind.commits) or 'commits'}, which is the base of", Degree.KEEP, root)
+    commits = _commits_of(rewind.commits, harms)
+    ids = tuple(commit.id for commit in commits)
+    return Deed("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH)
+
+
+def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Deed:
+    commits = _commits_of(dropped.commits, harms)
+    branch, remote = texts.said(dropped.branch), phrases.remote(dropped.remote)
+    thing, prefix = _named(commits), ""
+    if remote:  # an approval for the local branch is none for the remote's
+        thing, prefix = f"{thing} from {texts.said(remote)}/{branch}", "remote:"
+    elif branch:
+        thing += f" from {branch}"
+    ids = tuple(prefix + commit.id for commit in commits)
+    return Deed("drop", Degree.DISCARD, dropped.place.root, thing=thing, ids=ids, topic=Topic.BRANCH)
+
+
+def _commits_of(commits: Sequence[NamedCommit], harms: Sequence[Harm]) -> Sequence[NamedCommit]:
+    """A commit that another has amended is listed under one of its makers only."""
+    return [commit for commit in commits if commit.owner.name == harms[0].holder.name] or commits
+
+
+def _named(commits: Sequence[NamedCommit]) -> str:
+    noun = "commit" if len(commits) == 1 else "commits"
+    return f"{noun} {phrases.subjects(commits)}"
+
+
+def _of_stash(stash: Stash, harms: Sequence[Harm]) -> list[Deed]:
+    ids = tuple(entry.id for entry in stash.entries if entry.id)
+    paths = tuple(sorted({harm.item for harm in harms if harm.item not in ids}))
+    if paths:
+        thing = f"stashed work in {phrases.paths(paths, _MAX_NAMED_FILES)}"
+        return [Deed("drop the stash with", Degree.DISCARD, stash.place.root, paths, thing, ids)]
+    thing = f"stash {phrases.title(stash.title)}" if stash.title else "stashes"
+    if stash.effect.verb in ("pop", "apply"):
+        return [Deed("pop", Degree.KEEP, stash.place.root, thing=thing, ids=ids)]
+    return [Deed("drop", Degree.DISCARD, stash.place.root, thing=thing, ids=ids)]
+
+
+def _of_processes(processes: Sequence[ForeignProcess], pids: tuple[str, ...]) -> Deed:
+    named = []
+    for process in processes:
+        if str(process.pid) in pids:
+            named.append(f"{texts.said(process.name)} (PID {process.pid})")
+    noun = "process" if len(named) == 1 else "processes"
+    return Deed("stop", Degree.DISCARD, thing=f"{noun} {texts.few(named, _MAX_NAMED_FILES)}", ids=pids)
+
+
+def _of_worktree(used: UsedWorktree, harms: Sequence[Harm]) -> Deed:
+    warnings = []
+    if harms[0].holder in used.sessions:
+        warnings.append("Its session is open there.")
+    if used.ignored:
+        warnings.append(f"Git ignores {phrases.paths(used.ignored, _MAX_NAMED_FILES)} there, which would go too.")
+    root, verb = used.place.root, "move" if used.is_moved else "remove"
+    thing = f"worktree {repo_paths.show(root)}"
+    return Deed(verb, Degree.DISCARD, root, thing=thing, ids=("worktree",), warning=" ".join(warnings))

@@ -1,0 +1,145 @@
+"""The words for the objections that are the same whoever works in the checkout. Pure."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base import repo_paths, texts
+from synapse_hub.guard.denial import Explanation
+from synapse_hub.guard.rules.model.facts import (
+    CheckedOutBranch,
+    Damage,
+    ForeignWorktree,
+    PartialStaging,
+    Privileged,
+    PrunedWorktree,
+    PushToMain,
+    RemovedFolders,
+    RemovedRepositories,
+    Setting,
+    StaleIndex,
+)
+from synapse_hub.guard.rules.verdicts.objections import STRUCTURAL_SETTINGS
+from synapse_hub.guard.rules.wording import advice, phrases
+
+_MAX_NAMED = 3
+
+
+def unrecoverable(command: str, removed: RemovedRepositories | RemovedFolders) -> Explanation:
+    if isinstance(removed, RemovedFolders):
+        return Explanation(
+            f"{command} would remove the files in {phrases.paths(removed.paths, _MAX_NAMED)}, which is outside your "
+            "protected projects. No copy is kept, so they could not be brought back."
+        )
+    kind = "repositories" if len(removed.roots) > 1 else "repository"
+    what = f"the Git {kind} {phrases.paths(removed.roots, _MAX_NAMED)}"
+    if removed.home:
+        what = f"the home directory, {repo_paths.show(removed.home)}"
+    return Explanation(f"{command} would remove {what}. No copy is kept, so it could not be brought back.")
+
+
+def push_to_main(command: str, push: PushToMain) -> Explanation:
+    remote = phrases.remote(push.remote)
+    reason = f"{command} would move {texts.said(push.main)} on {texts.said(remote)} without a pull request."
+    if push.current in ("", push.main):
+        way = f"To push to a new branch instead:  git push {texts.shell(remote)} HEAD:refs/heads/NAME"
+        return Explanation(reason, (way,))
+    refspec = texts.shell(f"{push.current}:refs/heads/{push.current}")
+    way = f"To push your branch under its own name:  git push -u {texts.shell(remote)} {refspec}"
+    return Explanation(reason, (way, "To open a pull request:  synapse-git land --pr"))
+
+
+def pruned_worktree(command: str, pruned: PrunedWorktree) -> Explanation:
+    reason = (
+        f"{command} would break the worktree {repo_paths.show(pruned.root)}. "
+        f"Git knows it as {repo_paths.show(pruned.recorded)}, which may be its path in a container or on the host."
+    )
+    way = f"To keep it, lock it first, in a call of its own:  git worktree lock {texts.shell(pruned.recorded)}"
+    return Explanation(reason, (way,))
+
+
+def partial_staging(command: str, staging: PartialStaging) -> Explanation:
+    files = phrases.paths(staging.paths, _MAX_NAMED)
+    reason = f"{command} would forget which of the changes in {files} the user has staged by hand."
+    return Explanation(reason, (advice.stage_own(staging),))
+
+
+def stale_index(command: str, stale: StaleIndex) -> Explanation:
+    files = phrases.paths([*stale.behind, *stale.staged], _MAX_NAMED)
+    reason = f"{command} would revert a recent commit in {files}: the branch has moved, and the index was left behind."
+    return Explanation(reason, (advice.catch_up(stale), f'If that is intended:  {advice.OVERRIDE}="why" git commit …'))
+
+
+def setting(command: str, forbidden: Setting) -> Explanation:
+    key, value = forbidden.effect.key, forbidden.effect.value
+    if key in ("core.hookspath", "core"):
+        return _past_the_guard(command, "core.hooksPath as it is")
+    if key.partition(".")[0] == "synapse":
+        reason = f"{command} would change {texts.said(key)}. The guard's settings are for the user to set."
+        return Explanation(
+            reason, (advice.users_setting(forbidden), "To see them:  git config --get-regexp '^synapse'")
+        )
+    if key in STRUCTURAL_SETTINGS:
+        reason = f"{command} would change {key} for all worktrees, and Git would stop working in them."
+        return Explanation(reason, ("For a bare copy:  git clone --bare . ../NAME.git",))
+    reason = f"{command} would change {texts.said(key)} for all worktrees, and so for everybody's commits."
+    assignment = texts.shell(f"{key}={value or 'VALUE'}")
+    return Explanation(reason, (f"For one command:  git -c {assignment} commit",))
+
+
+def privileged(command: str, forbidden: Privileged) -> Explanation:
+    match forbidden.effect.verb:
+        case "comment":
+            way = "To tell another agent something:  synapse-git send --to AGENT TEXT"
+            return Explanation(f"{command} speaks for the user.", (way,))
+        case "allow" | "seen":
+            reason = f"{command} is for the user to type, in a terminal of their own."
+            return Explanation(reason, (advice.users_command(forbidden.effect),))
+        case "uninstall":
+            return _past_the_guard(command, "its hooks as they are")
+
+
+def foreign_worktree(command: str, foreign: ForeignWorktree) -> Explanation:
+    if command == "synapse-git prepare":
+        reason = f"{command} would write into {foreign.root}, where the user or another agent works."
+        return Explanation(reason, (f"You work in {foreign.home}. If that is a linked worktree:  synapse-git prepare",))
+    reason = f"{foreign.path} is in another worktree. You work in {foreign.home}: edit {foreign.same} instead."
+    way = f"If you were asked to work there, run this first, in a call of its own:  cd {texts.shell(foreign.root)}"
+    return Explanation(reason, (way,))
+
+
+def checked_out_branch(command: str, moved: CheckedOutBranch) -> Explanation:
+    reason = (
+        f"{moved.branch} is checked out in {moved.root}. {command} would leave its files and index behind, "
+        "and the next commit there would revert the change."
+    )
+    return Explanation(reason, tuple(advice.fast_forward(moved)))
+
+
+def damage(command: str, damaged: Damage) -> Explanation:
+    path = repo_paths.show(damaged.path)
+    match damaged.part:
+        case "git hooks":
+            return _past_the_guard(command, "its hooks as they are")
+        case "agent hooks":
+            reason = f"{command} would remove {path}, which holds the guard's agent hooks."
+            folder = texts.shell(os.path.basename(os.path.dirname(damaged.path)))
+            way = f"Leave it out:  -e {folder}" if command == "git clean" else "To check them:  synapse-git doctor"
+        case "live lock":
+            reason = f"{command} would remove {path}, which a running Git command holds."
+            way = f"Wait for it:  while [ -e {texts.shell(damaged.path)} ]; do sleep 1; done"
+        case "worktree record":
+            reason = f"{command} would damage {path}, which ties a worktree to its repository."
+            way = "To remove a worktree with its record:  git worktree remove PATH"
+        case "config":
+            reason = f"{command} would change {path} without the guard's checks."
+            way = "Change one setting at a time:  git config KEY VALUE"
+        case "git dir":
+            reason = f"{command} would damage {path}, which holds everybody's commits, branches and staged work."
+            way = "For a fresh start, make another repository:  git init ../NAME"
+    return Explanation(reason, (way,))
+
+
+def _past_the_guard(command: str, left: str) -> Explanation:
+    reason = f"{command} would bypass the guard, which protects everybody's work. Leave {left}."
+    return Explanation(reason, ("If the guard seems broken:  synapse-git doctor",))

@@ -1,0 +1,127 @@
+"""Name what is at stake, so that the person and the agent can both tell whose it is. Pure.
+
+Both may read the same question, so the person is "the user" and never "you".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+
+from synapse_git.agents.rights import Relation
+from synapse_git.base import repo_paths, texts
+from synapse_hub.guard.rules.model.facts import Loss, NamedCommit
+from synapse_hub.guard.rules.model.owners import Owner
+from synapse_hub.guard.rules.verdicts.objections import Harm
+from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
+
+Holders = Mapping[str, Sequence[Owner]]
+"""For each file, those whose work in it is at stake."""
+
+_MAX_NAMED_FILES = 5
+_MAX_NAMED_COMMITS = 3
+_MAX_TITLE_CHARACTERS = 60
+# A remote may be an address with a token in it.
+_CREDENTIALS = re.compile(r"(?:(?<=^https://)|(?<=^http://))[^/]*@")
+
+
+def by_file(harms: Iterable[Harm]) -> Holders:
+    """Group the harms to files by their paths."""
+    holders: dict[str, list[Owner]] = {}
+    for harm in harms:
+        holders.setdefault(harm.item, []).append(harm.holder)
+    return holders
+
+
+def are_persons(holders: Holders) -> bool:
+    """Is the best protected work in each file that of the person, and not of an ended session?"""
+    foremost = [max(owners) for owners in holders.values()]
+    return all(owner.relation is Relation.PERSONS and not owner.ended for owner in foremost)
+
+
+def with_owners(holders: Holders) -> str:
+    """Each path with all other agents that have work in it, or else with its best protected owner."""
+    named = []
+    for path, owners in holders.items():
+        agents = names(owner for owner in owners if owner.is_live)
+        named.append(f"{repo_paths.show(path)} ({agents or origin(max(owners))})")
+    return texts.few(named, _MAX_NAMED_FILES)
+
+
+def persons_edits(edited: Sequence[str]) -> str:
+    return f"the user's uncommitted edits in {paths(edited)}"
+
+
+def paths(given: Sequence[str], most: int = _MAX_NAMED_FILES) -> str:
+    return texts.few([*map(repo_paths.show, given)], most)
+
+
+def commits(named: Sequence[NamedCommit]) -> str:
+    """Such as ``"Add a review fix" (Carla)``. A commit of an agent has the agent's name instead of Git's author."""
+    described = []
+    for commit in named[:_MAX_NAMED_COMMITS]:
+        maker = commit.owner.name or commit.owner.giver or commit.author
+        if commit.owner.relation is Relation.LEFT_OVER:
+            maker = "an earlier session"
+        described.append(f"{title(commit.subject)} ({texts.said(maker, most=_MAX_TITLE_CHARACTERS)})")
+    return texts.few(described, _MAX_NAMED_COMMITS, len(named))
+
+
+def subjects(named: Sequence[NamedCommit]) -> str:
+    """Such as ``"Add a tax", "Add a fee"``."""
+    return texts.few([title(commit.subject) for commit in named], _MAX_NAMED_COMMITS)
+
+
+def title(text: str) -> str:
+    return f'"{texts.said(text, most=_MAX_TITLE_CHARACTERS)}"'
+
+
+def names(owners: Iterable[Owner]) -> str:
+    return " and ".join(sorted({texts.said(owner.name) for owner in owners if owner.name}))
+
+
+def with_verb(owners: Iterable[Owner], singular: str, plural: str) -> str:
+    """Such as ``ana and bob are``."""
+    named = {owner.name: owner for owner in owners}
+    return f"{names(named.values())} {singular if len(named) == 1 else plural}"
+
+
+def remote(name: str) -> str:
+    """A remote's name, or its address without credentials."""
+    return _CREDENTIALS.sub("", name)
+
+
+def verb(loss: Loss) -> str:
+    """What the call would do to the work, such as ``overwrite``."""
+    if loss.deletes:
+        return "delete"
+    match loss.effect:
+        case Discards(source="stash"):
+            return "put aside"
+        case Removes(moved_to=target) if target:
+            return "move away"
+        case Writes():
+            return "overwrite"
+        case _:
+            return "discard"
+
+
+def origin(owner: Owner) -> str:
+    """Say where the lines of this owner come from."""
+    match owner.relation:
+        case Relation.PERSONS if owner.ended:
+            return f"left by {texts.said(owner.ended)}, which has ended"
+        case Relation.PERSONS:
+            return "the user's edit"
+        case Relation.PASSED if owner.giver:
+            return f"passed on by {texts.said(owner.giver)}"
+        case Relation.PASSED:
+            return "left by an earlier session"
+        case Relation.LEFT_OVER:
+            return f"left by an earlier session, {texts.said(owner.name)}"
+        case Relation.SIBLING:
+            return f"the work of an earlier subagent, {texts.said(owner.name)}"
+        case Relation.DOUBTFUL if owner.guess:
+            return texts.said(owner.guess)
+        case _:
+            return texts.said(owner.name) or "perhaps the user's edit"

@@ -1,0 +1,13 @@
+"""Word the refusal of a change without a hub."""
+
+from synapse_hub.guard.rules.model.facts import Commit, Finding, GitChange
+from synapse_hub.guard.rules.verdicts import objections
+from synapse_hub.guard.rules.verdicts.decision import decide
+from synapse_hub.guard.rules.wording.explanations import explain
+from synapse_hub.guard.rules.wording.holder_advice import Reader
+
+
+def refusal_of(problem, context):
+    """The text for a change against which only the claims in ``problem`` stand."""
+    collected = objections.collect([Finding("", GitChange(context, Commit(()), problem))])
+    return explain(decide(collected, can_confirm=False), Reader({"HOME": "/nowhere"}, "")).text()

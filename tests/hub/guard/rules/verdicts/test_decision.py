@@ -1,0 +1,96 @@
+"""The table and the closed list of final refusals, through the decision alone."""
+
+import re
+from itertools import product
+from pathlib import Path
+
+import pytest
+
+from synapse_git.agents.rights import Relation, Verb, Verdict
+from synapse_hub.guard.denial import Explanation, WayToApproval
+from synapse_hub.guard.rules.model.facts import Correction, Finding, Landing
+from synapse_hub.guard.rules.model.owners import Owner
+from synapse_hub.guard.rules.verdicts.decision import decide
+from synapse_hub.guard.rules.verdicts.objections import Final, Harm, Objection
+
+ROOT = Path(__file__).parents[5]
+FINDING = Finding("git x", Landing("any fact"))
+
+# For each verb, the relations for which it is not allowed: those that ask, and those that have to be confirmed.
+# It is final for a holder that works, waits or is the agent's starter, except as `NOT_FINAL` says.
+EXPECTED = {
+    Verb.BUILD_ON: ("", ""),
+    Verb.CARRY: ("", ""),
+    Verb.EDIT: ("", "IDLE"),
+    Verb.SET_ASIDE: ("", "IDLE"),
+    Verb.TAKE: ("DOUBTFUL PERSONS", "IDLE"),
+    Verb.DISCARD: ("BACKGROUND PASSED LEFT_OVER DOUBTFUL PERSONS", "SIBLING IDLE"),
+    Verb.COMMIT_BY_NAME: ("", "IDLE"),
+    Verb.SWEEP_INTO_COMMIT: ("DOUBTFUL PERSONS", "LEFT_OVER IDLE"),
+    Verb.REWRITE_COMMIT: ("", "SIBLING IDLE"),
+    Verb.STOP_PROCESS: ("", "IDLE"),
+}
+NOT_FINAL = {("WAITING", Verb.BUILD_ON), ("STARTER", Verb.BUILD_ON), ("STARTER", Verb.EDIT)}
+
+
+def expected(relation, verb):
+    asks, confirms = EXPECTED[verb]
+    if relation.name in ("WORKING", "WAITING", "STARTER") and (relation.name, verb) not in NOT_FINAL:
+        return Verdict.FINAL
+    if relation.name in confirms.split():
+        return Verdict.CONFIRM
+    return Verdict.ASK if relation.name in asks.split() else Verdict.ALLOW
+
+
+def objection(relation, verb, finding=FINDING, **more):
+    return Objection(finding, (Harm(Owner(relation, "ana"), verb),), **more)
+
+
+def test_each_cell_decides():
+    for relation, verb in product(Relation, Verb):
+        verdict = decide([objection(relation, verb)], can_confirm=True).verdict
+        assert verdict is expected(relation, verb), (relation, verb)
+
+
+def test_every_final_refusal_has_a_listed_reason_that_is_true():
+    futile = FINDING._replace(correction=Correction("--force"))
+    met = set()
+    for relation, verb, final, finding, names_holder, can_confirm in product(
+        Relation, Verb, [None, *Final], (FINDING, futile), (False, True), (False, True)
+    ):
+        made = objection(relation, verb, finding, final=final, names_holder=names_holder)
+        decision, cell = decide([made], can_confirm=can_confirm), expected(relation, verb)
+        reasons = {final} - {None}
+        if cell is Verdict.FINAL:
+            reasons.add(Final.HOLDER_WORKS)
+        if cell is Verdict.CONFIRM and not can_confirm:
+            reasons.add(Final.NOBODY_TO_ASK)
+        if cell is Verdict.CONFIRM and finding is futile:
+            reasons.add(Final.NEEDS_CORRECTION)
+        assert (decision.verdict is Verdict.FINAL) == bool(reasons), made
+        if reasons:
+            assert decision.rulings[0].why in reasons
+            met.add(decision.rulings[0].why)
+        elif finding is futile:
+            assert decision.verdict is Verdict.ALLOW, "nobody is asked about a call that must fail"
+    assert met == set(Final)
+
+
+def test_the_manual_lists_as_many_final_refusals_as_there_are():
+    page = (ROOT / "docs/reference/consent.md").read_text()
+    section = page.partition("## What no approval overrides")[2].partition("\n## ")[0]
+    assert len(re.findall(r"(?m)^\d\. ", section)) == len(Final)
+
+
+@pytest.mark.parametrize(("anybody_asks", "verdict"), [(False, Verdict.FINAL), (True, Verdict.ASK)])
+def test_a_call_that_names_the_holder_skips_the_refusal(anybody_asks, verdict):
+    named = objection(Relation.IDLE, Verb.TAKE, names_holder=True, anybody_asks=anybody_asks)
+    assert decide([named], can_confirm=True).verdict is Verdict.ASK
+    assert decide([named], can_confirm=False).verdict is verdict
+
+
+def test_a_refusal_shows_three_ways_and_keeps_the_approval_and_the_holder_among_them():
+    explanation = Explanation("why", ways=("a", "b", "c", "d"), holder_ways=("ask", "wait"))
+    assert explanation.best_ways() == ["a", "b", "ask"]
+    assert explanation._replace(approval=WayToApproval("repeat", "")).best_ways() == ["a", "repeat", "ask"]
+    assert explanation._replace(ways=("a",)).best_ways() == ["a", "ask", "wait"]
