@@ -31,6 +31,7 @@ from synapse_hub.guard.shell.model.effects import (
     Cleans,
     Commits,
     Configures,
+    CutsOut,
     Discards,
     Effect,
     ForcePushes,
@@ -135,6 +136,8 @@ def _in_checkout(  # noqa: C901 - one case for each effect
             yield from ref_lookups.merged(scene, here, effect)
         case Rewinds():
             yield from ref_lookups.rewound(scene, here, effect)
+        case CutsOut():
+            yield from ref_lookups.cut_out(scene, here, effect)
         case Rewrites():
             yield from ref_lookups.rewritten(scene, here, effect)
         case Replays():

@@ -19,6 +19,7 @@ from synapse_hub.guard.shell.model.effects import (
     Cleans,
     Commits,
     Configures,
+    CutsOut,
     Discards,
     Effect,
     EndsPullRequest,
@@ -96,7 +97,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [""]
         case Writes() | Unknown() | Stages() | Unstages() | Commits() | Requires() | Keeps() | Configures():
             return []
-        case MovesHead() | Rewinds() | Rewrites() | Replays() | Merges() | ForgetsMerge():
+        case MovesHead() | Rewinds() | CutsOut() | Rewrites() | Replays() | Merges() | ForgetsMerge():
             return []
         case Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
             return []

@@ -50,12 +50,13 @@ def ends_cleanly(scene: Scene, here: Checkout) -> bool:
 def _commits_merge_cleanly(here: Checkout, head: str, theirs: str, *, may_rebase: bool) -> bool:
     """A rebase meets ``theirs`` with each commit, so a later commit cannot mend the conflict of an earlier one."""
     local = git.output(here.root, "rev-list", "--parents", f"{theirs}..{head}", "--").splitlines()
+    if may_rebase and any(len(row.split()) > 2 for row in local):
+        return False  # a rebase drops a merge commit with all that was done in it, even if nothing new comes in
     if not local or not git.output(here.root, "rev-list", "--max-count=1", f"{head}..{theirs}", "--"):
         return True
     commits = [head]
     if may_rebase:
-        has_merge = any(len(row.split()) > 2 for row in local)  # a rebase drops it, with its resolved conflicts
-        if has_merge or len(local) > _MAX_REPLAYED_COMMITS:
+        if len(local) > _MAX_REPLAYED_COMMITS:
             return False
         commits = [row.split()[0] for row in local]
     with trial_merge.opened(here.root, here.common_dir, here.settings, drivers_as_text=True) as merger:

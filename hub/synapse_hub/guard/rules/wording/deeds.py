@@ -28,7 +28,7 @@ from synapse_hub.guard.rules.model.facts import (
 )
 from synapse_hub.guard.rules.verdicts.objections import Harm
 from synapse_hub.guard.rules.wording import phrases
-from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
+from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Removes, Writes
 
 _MAX_NAMED_FILES = 10
 _VERBS_OF_EDITS = {
@@ -79,7 +79,8 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - o
         case HeadMove(effect, place, in_place=in_place):
             changes_no_file = in_place and effect.how == "new branch"
             degree = Degree.NONE if changes_no_file else Degree.KEEP
-            return [Deed(f"run {command} under", degree, place.root, lasts=True)]
+            may_drop_commits = effect.how == "rebase" and effect.brings == UNKNOWN_REVISION
+            return [Deed(f"run {command} under", degree, place.root, lasts=not may_drop_commits)]
         case Conflict(place):
             return [Deed(f"stop {command} at a conflict, beside", Degree.KEEP, place.root)]
         case Rewind():

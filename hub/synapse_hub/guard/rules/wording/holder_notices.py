@@ -28,9 +28,9 @@ def of(objections: Sequence[Objection], decision: Decision, agent: str) -> list[
     notices = []
     for objection in objections:
         for holder, harms in _by_holder(objection):
-            carried = [harm for harm in harms if harm.verb is Verb.CARRY]
-            if carried and isinstance(objection.fact, Loss | HeadMove | Stash):
-                notices.append(_of_carried(holder, agent, objection.finding.command, objection.fact, carried))
+            is_carried = any(harm.verb is Verb.CARRY for harm in harms)
+            if is_carried and isinstance(objection.fact, Loss | HeadMove | Stash):
+                notices.append(_of_carried(holder, agent, objection.finding.command, objection.fact))
     for ruling in decision.rulings:
         for holder, harms in _by_holder(ruling.objection):
             if done := [deed for deed in deeds.of(ruling.objection.finding, harms) if deed.ids]:
@@ -46,13 +46,11 @@ def _by_holder(objection: Objection) -> Iterator[tuple[str, list[Harm]]]:
         yield name, [harm for harm in live if harm.holder.name == name]
 
 
-def _of_carried(
-    holder: str, agent: str, command: str, fact: Loss | HeadMove | Stash, harms: Sequence[Harm]
-) -> HolderNotice:
+def _of_carried(holder: str, agent: str, command: str, fact: Loss | HeadMove | Stash) -> HolderNotice:
     root, start = fact.place.root, f"synapse-git: {texts.said(agent)} has"
     match fact:
-        case Loss(effect=Removes(new_names=new_names)):
-            moved = phrases.paths([harm.item for harm in harms])
+        case Loss(effect=Removes(paths, new_names=new_names)):
+            moved = phrases.paths([path.removeprefix(f"{root}/") for path in paths])
             targets = phrases.paths([path.removeprefix(f"{root}/") for path in new_names])
             text = f"{start} moved {moved} to {targets}. Your uncommitted lines there are still yours."
             return HolderNotice(holder, text, root, new_names)
@@ -61,8 +59,6 @@ def _of_carried(
         case Stash(title=title):
             text = f"{start} popped your stash {phrases.title(title)}, which had none of your lines."
         case _:
-            text = (
-                f"{start} run {command} with an autostash in {repo_paths.show(root)}. "
-                "Your commits and uncommitted lines are still yours. Read a file again before you edit it."
-            )
+            where = repo_paths.show(root)
+            text = f"{start} run {command} with an autostash in {where}. Read a file again before you edit it."
     return HolderNotice(holder, text, root)

@@ -208,7 +208,7 @@ def _named_work(command: str, work: NamedWork) -> Explanation:
             reason = f"This commit would include {what}."
         case "adopt":
             receiver = texts.said(work.receiver)
-            reason = f"{command} would make {receiver} the writer of {what}, so that it may commit or discard them."
+            reason = f"{command} would make {receiver} the writer of {what}, with the right to commit or discard them."
         case "split":
             reason = f"{command} would move {what} to a new worktree."
         case "undo":
@@ -271,11 +271,12 @@ def _conflict(command: str, conflict: Conflict, harms: Sequence[Harm]) -> Explan
 
 
 def _rewind(command: str, rewind: Rewind, harms: Sequence[Harm]) -> Explanation:
-    makers = phrases.names(harm.holder for harm in harms if harm.verb is Verb.REWRITE_COMMIT)
+    makers = {harm.holder for harm in harms if harm.verb is Verb.REWRITE_COMMIT}
     named = phrases.commits(rewind.commits)
     if makers:
-        listed = f": {named}" if named else ""
-        reason = f"{command} would change a commit of {makers}{listed}."
+        theirs = phrases.commits([commit for commit in rewind.commits if commit.owner in makers])
+        listed = f": {theirs}" if theirs else ""
+        reason = f"{command} would change a commit of {phrases.names(makers)}{listed}."
     elif rewind.certain:
         count = texts.count(len(rewind.commits), "commit")
         reason = f"{command} would rewrite {count} that the agent has not made: {named}, while {_at_work(harms)} here."

@@ -15,6 +15,7 @@ from synapse_hub.guard.shell.model.effects import (
     Cleans,
     Commits,
     Configures,
+    CutsOut,
     Discards,
     Effect,
     ForcePushes,
@@ -378,6 +379,11 @@ def _stash_around(words: GitWords, revision: str, *, is_plain: bool) -> Discards
     return Discards(source="stash", reapplied_after=revision if is_known else UNKNOWN_REVISION)
 
 
+def _until_commit(words: GitWords, stash: Discards) -> Discards:
+    """If a merge makes no commit, Git keeps its autostash until somebody does."""
+    return replace(stash, reapplied_after=UNKNOWN_REVISION) if words.has("squash", "no-commit") else stash
+
+
 def _rebase(words: GitWords) -> Effects:
     if words.has("continue", "skip", "abort", "quit", "show-current-patch", "edit-todo"):
         yield from _in_progress(words)
@@ -386,6 +392,8 @@ def _rebase(words: GitWords) -> Effects:
         stash = _stash_around(words, words.revision(0) or "@{upstream}", is_plain=is_plain)
         yield from _autostash(words, "rebase.autostash", stash)
         yield MovesHead("rebase", brings=stash.reapplied_after)
+        if words.value("onto") and words.revision(0):
+            yield CutsOut(words.value("onto"), words.revision(0), words.revision(1))
         yield Requires("clean checkout")
 
 
@@ -394,7 +402,7 @@ def _pull(words: GitWords) -> Effects:
         return
     source = f"{words.revision(0)}/{words.revision(1)}" if words.revision(1) else "@{upstream}"
     is_plain = len(words.operands) in (0, 2) and words.value("rebase") not in ("i", "interactive")
-    stash = _stash_around(words, source, is_plain=is_plain)
+    stash = _until_commit(words, _stash_around(words, source, is_plain=is_plain))
     if not words.has("autostash", "no-autostash"):
         yield IfConfigured("pull.autostash", stash)
     if words.has("r", "rebase") and words.value("rebase") not in ("false", "no", "off", "0"):
@@ -417,7 +425,7 @@ def _merge(words: GitWords) -> Effects:
     if words.verb == "merge":
         stash = _stash_around(words, revisions[0], is_plain=len(revisions) == 1)
         brings = stash.reapplied_after
-        yield from _autostash(words, "merge.autostash", stash)
+        yield from _autostash(words, "merge.autostash", _until_commit(words, stash))
     mainline = "" if words.verb == "merge" else words.value("m", "mainline")
     usual = not words.has(*_STRATEGIES, "ff-only")
     yield Merges(words.verb, revisions, int(mainline) if mainline.isdecimal() else 1, usual, brings)

@@ -150,6 +150,18 @@ class Rewinds:
 
 
 @dataclass(frozen=True)
+class CutsOut:
+    """A rebase moves what is above ``upstream`` to ``onto``. If that lies below, the commits between them go.
+
+    ``branch``: '' for the current one.
+    """
+
+    onto: str
+    upstream: str
+    branch: str = ""
+
+
+@dataclass(frozen=True)
 class Rewrites:
     """Branches get new commits in the place of those that ``kept`` lacks. Git runs no hook and checks no worktree.
 
@@ -399,6 +411,7 @@ InCheckout: TypeAlias = (
     | TakesStash
     | MovesHead
     | Rewinds
+    | CutsOut
     | Rewrites
     | Replays
     | Merges

@@ -215,6 +215,40 @@ def test_its_commits_stay_its_own_through_an_unasked_rebase(box, writer, reviewe
     assert writer.name in insist(reviewer, "git commit --amend -m theirs", yes=False).question
 
 
+def test_a_rebase_that_would_flatten_its_merge_asks(box, writer, reviewer):
+    branch_with(box, "z")
+    commit_twice(writer)
+    writer.play_turn("merge", ["git merge -q --no-edit up"])
+    assert insist(reviewer, "git rebase up --autostash", yes=False).decision is Decision.ASK
+    assert box.done("git", "rev-list", "--merges", "--count", "HEAD") == "1\n"
+
+
+@pytest.mark.parametrize("option", ["--squash", "--no-commit --no-ff"])
+def test_a_merge_that_keeps_its_autostash_asks(box, repo, reviewer, option):
+    branch_with(box, "z")
+    assert insist(reviewer, f"git merge --autostash {option} up", yes=False).decision is Decision.ASK
+    assert FEATURE in (repo / "src/a.py").read_text()
+
+
+def test_a_yes_about_its_lines_lets_no_rebase_cut_out_its_commit(box, writer, reviewer):
+    commit_twice(writer)
+    assert remove_debug_line(reviewer).ok
+    for rebase in ("git rebase --autostash -i HEAD~2", "git rebase --autostash --onto HEAD~2 HEAD~1"):
+        done = insist(reviewer, rebase, yes=False)
+        assert done.decision is Decision.ASK
+    assert '"x"' in done.question and '"y"' not in done.question
+    assert box.done("git", "log", "-2", "--format=%s").split() == ["y", "x"]
+
+
+def test_the_mover_of_its_file_is_not_blamed_and_commits_only_the_move(box, writer, reviewer):
+    moved = reviewer.run("git mv src/a.py src/moved.py")
+    assert moved.ok and "Take it back" not in moved.told + reviewer.heard_by_next_call()
+    assert reviewer.run("synapse-git commit -m move").decision is Decision.ALLOW
+    assert box.done("git", "show", "--name-status", "--format=").split() == ["R100", "src/a.py", "src/moved.py"]
+    assert "src/moved.py" in box.done("synapse-git", "diff", "--stat", writer.name)
+    assert "held by" not in box.done("synapse-git", "log")
+
+
 def test_nobody_is_asked_about_a_switch_that_git_would_refuse(box, reviewer):
     branch_with(box, "src/a.py")
     for _ in range(2):
