@@ -33,9 +33,12 @@ def test_an_agent_takes_its_changes_and_the_environment_to_a_branch(box, repo, o
     one.run("git mv src/a.py src/moved.py && echo 1 >run && chmod +x run")
     two = SimulatedAgent(box, repo, "s2")
     two.write("src/b.py")
-    assert "only its own" in two.run("synapse-git split x --of claude-1", check=False).result.err
+    split = "synapse-git split x --of claude-1"
+    assert "claude-1" in two.run(split, yes=True, check=False).refusal
+    by_script = two.run(f"sh {box.write('split.sh', split, cwd=box.home)}", check=False)
+    assert by_script.status == 1 and "may not move the changes of claude-1 (NOT_OWNER)" in by_script.result.err
 
-    suggested = one.dry_run("git switch -c feature/cart").refusal.rpartition(":  ")[2].splitlines()[0]
+    suggested = one.dry_run("git switch -c feature/cart").refusal.partition(":  ")[2].splitlines()[0]
     call = one.run(f"{suggested} --json")
 
     there = Path(json.loads(call.result.out)["worktree"])
