@@ -67,7 +67,8 @@ def of_writer(writer: Writer, view: Viewpoint) -> Owner:
     others = [name for name in writer.agents if not agent_names.related(name, agent)]
     live = [of_live(name, view) for name in others if view.is_open(name)]
     sessions = " or ".join(sessions_of(writer.agents))
-    guess = sessions if others and (writer.is_guess or writer.is_uncertain) else ""
+    is_unsure = writer.is_guess or writer.is_uncertain
+    guess = sessions if others and is_unsure else ""
     if writer.is_doubtful:  # it may be the person's, so it is never the agent's own or left over
         if live and len(others) == len(writer.agents):
             return replace(_best_protected(live), may_be_persons=True)

@@ -315,7 +315,8 @@ def _unstage(held: Collection[str], conflicts: Sequence[Mapping[str, Any]], chan
     folders = [path or "." for path in claimed if any(repo_paths.covers(path, name) for name in held)]
     for names, more in ((held, ""), (folders, with_directories)):
         # In a submodule, or where case does not count, Git has other names for what is claimed.
-        if 0 < len(names) <= _MOST and (names is held or change.listed == change.spelled):
+        git_knows_them = names is held or change.listed == change.spelled
+        if 0 < len(names) <= _MOST and git_knows_them:
             return f"{_git(change, names)} {verb}{more} -- {' '.join(map(texts.shell, names))}"
     return f"{_git(change)} {verb} -- PATH…"
 
