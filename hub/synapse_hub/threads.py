@@ -8,6 +8,8 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from synapse_hub import asking_call
+
 T = TypeVar("T")
 
 
@@ -28,4 +30,4 @@ def in_thread(function: Callable[..., T], *arguments: Any) -> Future[T]:
 
 async def in_own_thread(function: Callable[..., T], *arguments: Any) -> T:
     """`in_thread` for the event loop."""
-    return await asyncio.wrap_future(in_thread(function, *arguments))
+    return await asyncio.wrap_future(in_thread(asking_call.carried(function), *arguments))

@@ -11,7 +11,7 @@ from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Reason
-from synapse_git.landing.stages import checks, combine, permission
+from synapse_git.landing.stages import approval, combine, permission
 from synapse_git.merging import inherited_commits
 from synapse_git.merging.inherited_commits import UnmergedCommit
 from synapse_git.repo import mainlines
@@ -24,7 +24,7 @@ def checked_commits(invocation: Invocation, branch: Branch, main: Branch) -> lis
     commits = branches.unmerged(invocation.checkout, branch, main)
     _check_dropped(invocation, branch, main, commits)
     if any(commit.is_abandoned for commit in commits):
-        with checks.applicant(invocation) as agent:
+        with approval.applicant(invocation) as agent:
             return permission.seen_by(agent, commits)
     return commits
 
@@ -42,14 +42,14 @@ def check_merge(invocation: Invocation, branch: Branch, main: Branch) -> None:
         _check_dropped(invocation, branch, main, commits)
 
 
-def check_approved(invocation: Invocation, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]) -> None:
+def check_approved(
+    here: Checkout, landing: approval.LandingApproval, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]
+) -> None:
     """Raises Refused if an agent would land inherited commits without a yes to those."""
     inherited = permission.needing_a_yes(commits)
-    if not inherited or not checks.is_restricted(invocation):
-        return
-    subjects = [permission.inherits_from(source) for source in inherited_commits.by_source(inherited)]
-    way = _way_without(invocation.checkout, branch, main, commits, inherited)
-    checks.require_yes(invocation, permission.against_commits(branch, commits), subjects, way)
+    if inherited and landing.is_needed:
+        way = _way_without(here, branch, main, commits, inherited)
+        landing.require(permission.against_commits(branch, commits), branch, main, inherited, way)
 
 
 def notes(commits: Sequence[UnmergedCommit], main: Branch) -> Iterator[str]:

@@ -109,6 +109,12 @@ def asker(request: Request) -> str:
     return str(request.scope.get(ASKER, "")) if given is None else unquote(given, errors="replace")
 
 
+def call_id(request: Request) -> str | None:
+    """The tool call in which the client runs, by the header ``Synapse-Call``; None if it does not say."""
+    given = header(request, b"synapse-call")
+    return None if given is None else unquote(given, errors="replace")
+
+
 def session_digest(request: HTTPConnection) -> str:
     """The digest of the session secret that came along, '' if none did."""
     secret = header(request, b"synapse-session")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from synapse_git.agents.consent import encode
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.verdict import Question
 from synapse_hub.service.services import PersonsConsent, Services
@@ -21,15 +22,16 @@ async def query_with_consent(
         trial.judge(paths)
         return await trial.finish()
 
-    questions = consent.unanswered(query, paths)
-    if questions is None:
+    stakes = consent.unanswered(query, paths)
+    if stakes is None:
         return await judge(None)
     after_yes = await judge(consent.is_person)
-    if not questions:
+    if not stakes:
         return after_yes
     before_yes = await judge(None)
     if after_yes.verdict == "refuse" or not before_yes.document().get("conflicts"):
         return before_yes
     document = dict(before_yes.document())
-    document["questions"] = questions
+    document["questions"] = [stake.question for stake in stakes]
+    document["stakes"] = encode(stakes)
     return Judgement(Answered(Decided([], document), document["seq"], document["now"]))

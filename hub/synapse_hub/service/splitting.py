@@ -16,6 +16,7 @@ from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.isolation.split import moving
 from synapse_git.repo.checkout import Checkout
+from synapse_hub import asking_call
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.watch.histories import Histories
 
@@ -41,7 +42,8 @@ def _check_writer(here: Checkout, work: Work, request: Request, view: Viewpoint)
         return
     work.take_handed(view)
     paths = [file.path for file in work.files() if any(map(by(request.writer), file.owners))]
-    if not approved_work.is_approved(os.environ, request.actor, request.writer, Degree.EDIT, here.root, paths):
+    call = asking_call.of(os.environ, request.actor)
+    if not approved_work.is_approved(os.environ, call, request.writer, Degree.EDIT, here.root, paths):
         raise Rejected("NOT_OWNER", "an agent needs the user's approval to move another writer's changes")
 
 

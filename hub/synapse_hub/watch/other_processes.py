@@ -11,9 +11,8 @@ from typing import NamedTuple
 import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths
+from synapse_git.base.processes import START_PRECISION_S
 
-# On Linux, start times count from a boot time that has whole seconds.
-START_PRECISION_S = 1.0
 _HOOK_RUNNERS = ("pre-commit", "pre_commit", "lint-staged", "lefthook", "prek")
 _OWN = ("agent-hook", "synapse_hub", "start_hub.py")
 

@@ -18,7 +18,8 @@ from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import Status
-from synapse_git.landing.stages import checks, permission, remarks
+from synapse_git.landing.stages import permission, remarks
+from synapse_git.landing.stages.approval import LandingApproval
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destinations
 from synapse_git.repo import guard_settings, mainlines, remotes, settings
@@ -99,9 +100,9 @@ def land(
         for outcome in outcomes:
             invocation.reporter.outcome(outcome)
     else:
-        request = permission.Request(everything, into is not None, by_pr)
-        checks.check_approved(invocation, request, [known[name] for name in chosen], destinations)
-        outcomes = turn.land_all(invocation, chosen, destinations, method, remove=remove)
+        approval = LandingApproval(invocation, permission.Request(everything, into is not None, by_pr))
+        approval.check_request([known[name] for name in chosen], destinations)
+        outcomes = turn.land_all(invocation, chosen, destinations, method, approval, remove=remove)
     notes = remarks.on_all(invocation, base, outcomes)
     if dry_run and by_pr and not forges.is_any_installed(context.env):
         notes.append("neither gh nor glab is installed, so it would push, but open no pull request")

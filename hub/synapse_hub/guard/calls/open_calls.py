@@ -7,7 +7,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 
-from synapse_git.agents import running_calls
+from synapse_git.agents import process_calls
 from synapse_git.base.bounded import trim
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import call_id, kind_prefix
@@ -142,13 +142,11 @@ class OpenCalls:
 
     def mark_running(self, agent: str, pid: int) -> None:
         """A Git hook of ``agent`` asks from ``pid``, so that command runs, and does not wait for permission."""
-        agent_pid = self._stages.guard.sessions.pid_of(agent)
-        announced = self._stages.running.open_calls(agent)
-        if len(announced) > 1:
-            lines, _ = running_calls.command_lines(pid, agent_pid)
-            announced = [running_calls.best_match(announced, lines) or announced[-1]]
-        since = other_processes.shell_started_at(pid, agent_pid) or 0.0
-        for key in ((agent, call.id) for call in announced):
+        sessions = self._stages.guard.sessions
+        call = process_calls.find(sessions.env, agent, pid)
+        if call and not call.background:
+            since = other_processes.shell_started_at(pid, sessions.pid_of(agent)) or 0.0
+            key = agent, call.id
             (self._calls.get(key) or ToolCall(self._stages, *key)).mark_running(since)
 
     def _overtake(self, key: _Key) -> None:

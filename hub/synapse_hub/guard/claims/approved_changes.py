@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 
 from synapse_git.agents import consent
-from synapse_git.agents.consent import Degree
+from synapse_git.agents.consent import Stake
 from synapse_git.agents.running_calls import RunningCall
-from synapse_hub.guard.sessions.registry import top
 
 ApprovedCalls = Callable[[Collection[str], float], Sequence[RunningCall]]
 """Lists the calls of these agents that were running with a yes at that Unix time."""
 
 
-def is_approved(calls: Sequence[RunningCall], holder: str, degree: Degree, root: str, path: str) -> bool:
-    """Has a person let one of ``calls`` do that much to the work of ``holder`` in this file?"""
-    needed = consent.about_work(top(holder), degree, root, ())
+def is_approved(env: Mapping[str, str], calls: Sequence[RunningCall], done: Stake, at: float) -> bool:
+    """Had a person let one of ``calls`` do what was ``done`` at that Unix time?
+
+    No hook runs between a dialog and its call, so the holder may have gone back to work by then.
+    """
+    approved = []
     for call in calls:
-        if not call.asked_a_program and any(stake.reaches(needed) and path in stake.paths for stake in call.stakes):
-            return True
-    return False
+        if not call.asked_a_program:
+            approved += [stake for stake in call.stakes if not consent.has_worked_since(env, stake, until=at)]
+    return consent.covers(approved, done)

@@ -16,9 +16,13 @@ from synapse_hub.guard.claims.checks import Action, ProposedChange
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
+# In characters.
+_MAX_REFUSAL = 200
+_MAX_QUESTION = 2000
+
 
 class GuardLog:
-    """Of a refusal or a question only the first line is logged, and never the command, which may hold secrets."""
+    """The command is never logged, since it may hold secrets. Of a refusal only the first line is."""
 
     def __init__(self, services: Services, loop: EventLoop) -> None:
         self._services = services
@@ -29,8 +33,8 @@ class GuardLog:
         self._record(GuardDenied, agent, here, action.value, text)
 
     def approval(self, agent: str, here: Checkout | None, question: str) -> None:
-        """A call has run with the person's yes."""
-        self._record(GuardOverridden, agent, here, "allowed", question)
+        """A call has run with the person's yes to ``question``."""
+        self._record(GuardOverridden, agent, here, "allowed", question.replace("\n", " "), _MAX_QUESTION)
 
     def declined(self, agent: str, here: Checkout | None, question: str) -> None:
         """The agent's program was to ask the person, and the call has not run."""
@@ -61,7 +65,13 @@ class GuardLog:
             self.override(change, unchecked_changes.reason_text(reason))
 
     def _record(
-        self, kind: type[GuardDenied | GuardOverridden], agent: str, here: Checkout | None, action: str, text: str
+        self,
+        kind: type[GuardDenied | GuardOverridden],
+        agent: str,
+        here: Checkout | None,
+        action: str,
+        text: str,
+        most: int = _MAX_REFUSAL,
     ) -> None:
         event = kind(
             at=0.0,
@@ -72,6 +82,6 @@ class GuardLog:
             holders=(),
             action=action,
             paths_total=0,
-            reason_text=texts.said(text.partition("\n")[0]),
+            reason_text=texts.said(text.partition("\n")[0], most=most),
         )
         self._services.hub.transact(RecordEvent(event))

@@ -31,6 +31,7 @@ class CommandChecks:
     """Not for the event loop. Methods raise `Rejected` to refuse. Only `check_claims` may ask another hub."""
 
     def __init__(self, guard: Guard) -> None:
+        self._guard = guard
         self._claims = guard.claims
         self._sessions = guard.sessions
 
@@ -97,9 +98,12 @@ class CommandChecks:
     def _enforce(
         self, agent: str, command: str, facts: Iterable[Fact], reason: str = "NOT_OWNER", *, is_dry_run: bool = False
     ) -> None:
-        enforce = enforcement.refuse_if_final if is_dry_run else enforcement.enforce
+        findings = [Finding(f"synapse-git {command}", fact) for fact in facts]
         try:
-            enforce(self._sessions, agent, [Finding(f"synapse-git {command}", fact) for fact in facts])
+            if is_dry_run:
+                enforcement.refuse_if_final(self._sessions, agent, findings)
+            else:
+                enforcement.enforce(self._guard, agent, findings)
         except Denied as denied:
             explanation = denied.explanation
             detail = " ".join(line.strip() for line in (explanation.reason, *explanation.details))

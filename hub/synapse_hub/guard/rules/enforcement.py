@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 
 from synapse_git.agents.rights import Verdict
 from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.rules.model import shown_contents
 from synapse_hub.guard.rules.model.facts import Finding
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.verdicts.decision import decide
 from synapse_hub.guard.rules.wording import explanations, questions
@@ -20,14 +23,14 @@ def reader(sessions: Sessions, agent: str) -> Reader:
     return Reader(sessions.env, agent, sessions.is_woken(agent))
 
 
-def refuse_if_final(sessions: Sessions, agent: str, findings: Iterable[Finding]) -> None:
-    """For a dry run, about which nobody is asked. Raises: Denied, if no approval could let the real run through."""
+def refuse_if_final(sessions: Sessions, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:
+    """Where nobody is asked, as for a dry run. Raises: Denied, if no approval could let the call through."""
     decision = decide(objections.collect(findings), can_confirm=ApprovalWithinCall(sessions.env, agent).can_confirm)
     if decision.verdict is Verdict.FINAL:
-        raise Denied(explanations.explain(decision, reader(sessions, agent)))
+        raise Denied(explanations.explain(decision, reader(sessions, agent)), is_logged=is_logged)
 
 
-def enforce(sessions: Sessions, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:
+def enforce(guard: Guard, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:
     """Return if the running call of ``agent`` may go on. If it lacks an approval, leave the question for its repeat.
 
     ``is_logged``: see `Denied`.
@@ -35,14 +38,14 @@ def enforce(sessions: Sessions, agent: str, findings: Iterable[Finding], *, is_l
     Raises:
         Denied: it may not.
     """
-    collected = objections.collect(findings)
+    sessions, collected = guard.sessions, objections.collect(findings)
     if decide(collected, can_confirm=True).verdict is Verdict.ALLOW:
         return  # without reading the running call
     approval = ApprovalWithinCall(sessions.env, agent)
     decision, for_agent = decide(collected, can_confirm=approval.can_confirm), reader(sessions, agent)
     if decision.verdict is Verdict.FINAL:
         raise Denied(explanations.explain(decision, for_agent), is_logged=is_logged)
-    stakes = questions.of(decision, for_agent)
+    stakes = questions.of(decision, for_agent, partial(shown_contents.added_to, guard, agent))
     if all(map(approval.has_yes, stakes)):
         return
     explanation = explanations.explain(decision, for_agent)

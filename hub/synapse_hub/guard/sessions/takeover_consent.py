@@ -8,6 +8,7 @@ from synapse_git.agents import agent_tasks, pending_calls
 from synapse_git.agents.consent import Stake, Topic
 from synapse_git.agents.programs import program_of
 from synapse_git.base import texts
+from synapse_hub import asking_call
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.sessions.registry import Sessions, top
@@ -46,7 +47,7 @@ class TakeoverConsent:
             f"{texts.said(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
             f"and reads the user's prompts to {shown}. {_WILL_BE_TOLD}"
         )
-        return Stake(question, Topic.TASK, name, as_of=time.time())
+        return Stake(question, Topic.TASK, name, as_of=time.time(), ids=(f"take over for {actor}",))
 
     def check_takeover(self, actor: str, name: str) -> None:
         """Refuse a takeover that is not possible, or that lacks its yes. Raises: Rejected."""
@@ -61,7 +62,7 @@ class TakeoverConsent:
         if sessions.has_hooks(holder) and self._is_open(top(holder)):
             taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
             question = f"{texts.said(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
-            self._require_yes(actor, Stake(question, Topic.TASK))
+            self._require_yes(actor, Stake(question, Topic.TASK, ids=(f"release {claim.key} of {holder}",)))
 
     def _is_open(self, name: str) -> bool:
         session = self._sessions.get(name)
@@ -71,5 +72,6 @@ class TakeoverConsent:
 
     def _require_yes(self, actor: str, stake: Stake) -> None:
         env = self._sessions.env
-        if not pending_calls.has_yes(env, actor, stake):
-            raise Rejected("NOT_OWNER", stake.question, pending_calls.refuse_running(env, actor, [stake]))
+        call = asking_call.of(env, actor)
+        if not pending_calls.has_yes(env, call, stake):
+            raise Rejected("NOT_OWNER", stake.question, pending_calls.refuse_running(env, call, [stake]))

@@ -39,6 +39,17 @@ def reflog(root: str, branch: str) -> list[Entry]:
     return entries
 
 
+def committed_since(root: str, branch: str, at: float) -> list[str]:
+    """The commits that were made on ``branch`` since that Unix time, newest first, even if it has dropped them."""
+    options = ("--walk-reflogs", "--ignore-missing", f"--max-count={_MAX_ENTRIES}", "--format=%H %ct %gs")
+    commits = []
+    for row in git.output(root, "log", "-z", *options, f"refs/heads/{branch}", "--").split("\0")[:-1]:
+        commit, committed_at, message = row.split(" ", 2)
+        if int(committed_at) >= int(at) and Action.parse(message).verb == "commit":
+            commits.append(commit)
+    return commits
+
+
 def originals(log: list[Entry], commit: Commit) -> list[str]:
     """The commits from which rebases and amends have made ``commit``; itself, if ``log`` does not tell.
 

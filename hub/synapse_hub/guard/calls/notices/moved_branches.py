@@ -12,6 +12,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
+from synapse_git.agents import consent
+from synapse_git.agents.consent import Stake, Topic
+from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import dropped_commits
@@ -38,7 +41,7 @@ log = logging.getLogger("synapse_hub")
 
 @dataclass
 class BranchTips:
-    """One repository before a call. ``tips``: the commit of each branch. ``asked``: the call runs only with a yes.
+    """One repository before a call. ``tips``: the commit of each branch. ``stakes``: what it needs a yes for.
 
     ``began``, ``ended``: the call's times, in Unix seconds.
     ``published``: if the call ends a pull request, the pushed tips. The forge keeps them after their branch is gone.
@@ -48,7 +51,7 @@ class BranchTips:
     intent: Intent
     tips: Mapping[str, str]
     stash: Sequence[str]
-    asked: bool
+    stakes: Sequence[Stake]
     began: float
     ended: float = math.inf
     published: Sequence[str] = ()
@@ -72,7 +75,7 @@ class MovedBranches:
         self._guard = guard
         self._calls = deque[BranchTips](maxlen=_MAX_REMEMBERED_CALLS)
 
-    def before(self, places: Sequence[Checkout], intent: Intent, *, asked: bool) -> list[BranchTips]:
+    def before(self, places: Sequence[Checkout], intent: Intent, call: RunningCall) -> list[BranchTips]:
         """What `after` needs for each repository; nothing if the call cannot drop commits. Raises: CheckoutError."""
         if not branch_movers.may_move(intent):
             return []
@@ -81,7 +84,9 @@ class MovedBranches:
             if here.common_dir not in found:
                 tips, stash = branch_logs.tips(here.common_dir), refs.stash(here.common_dir)
                 published = _published(here, intent, tips)
-                found[here.common_dir] = BranchTips(here, intent, tips, stash, asked, time.time(), published=published)
+                found[here.common_dir] = BranchTips(
+                    here, intent, tips, stash, call.stakes, time.time(), published=published
+                )
         self._calls.extend(found.values())
         return list(found.values())
 
@@ -96,6 +101,8 @@ class MovedBranches:
         if not os.path.isdir(home.git_dir):
             return
         tips = branch_logs.tips(home.common_dir)
+        if before.stakes:
+            before.tips = {**before.tips, **self._moved_during_dialog(author, before, tips)}
         for branch, tip in before.tips.items():
             if tips.get(branch) == tip:
                 continue
@@ -104,6 +111,20 @@ class MovedBranches:
             except CheckoutError as error:
                 log.warning("the move of %s in %s was not checked: %s", branch, home.root, error)
                 commit_loss_reports.report_unchecked(self._guard, author.name, branch, tip)
+
+    def _moved_during_dialog(self, author: Author, before: BranchTips, tips: Mapping[str, str]) -> dict[str, str]:
+        """The tips that others have committed since the question. The call has run from those."""
+        home, moved = before.home, {}
+        scene, current = self._guard.scene(author, home), refs.branch(home.git_dir)
+        for branch, tip in before.tips.items():
+            # A reset of HEAD by one commit may have brought its branch back to the old tip.
+            if tips.get(branch) == tip and branch != current:
+                continue
+            for commit in branch_logs.committed_since(home.root, branch, before.began):
+                if commit == tip or scene.maker(home, "commit", commit) != OWN:
+                    moved[branch] = commit
+                    break
+        return moved
 
     def _check(self, scene: Scene, before: BranchTips, branch: str, tips: Mapping[str, str]) -> None:
         """Report the first move of ``branch`` that has lost work. Its tip has what later moves have lost too."""
@@ -135,9 +156,17 @@ class MovedBranches:
                     if original in victims:
                         lost[commit] = victims[original]
             if lost:
-                loss = _loss(scene.agent, here, move, lost, approved=before.asked and is_typed)
+                loss = _loss(scene.agent, here, move, lost, approved=is_typed and self._were_shown(before, lost))
                 commit_loss_reports.report(self._guard, here, loss, since=before.began)
                 return
+
+    def _were_shown(self, before: BranchTips, lost: Iterable[Commit]) -> bool:
+        """Has the person approved dropping each of these commits, and has no holder worked since?"""
+        shown: set[str] = set()
+        for stake in before.stakes:
+            if stake.topic is Topic.BRANCH and not consent.has_worked_since(self._guard.sessions.env, stake):
+                shown.update(stake.ids)
+        return shown.issuperset(commit.id for commit in lost)
 
     def _evidence(self, before: BranchTips, move: _Move, root: str) -> Evidence:
         """An unknown program is not suspected of a move that the words of a parallel call explain."""
@@ -145,7 +174,7 @@ class MovedBranches:
         if evidence is not Evidence.UNKNOWN_PROGRAM:
             return evidence
         for other in self._calls.copy():
-            may_be_declined = other.asked and other.ended == math.inf
+            may_be_declined = bool(other.stakes) and other.ended == math.inf
             if other.home.common_dir != before.home.common_dir or other.ended < before.began or may_be_declined:
                 continue
             if branch_movers.evidence(other.movers, move.branch, root, by_rebase=move.by_rebase) > evidence:

@@ -13,7 +13,7 @@ from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import processes
 from synapse_hub.guard.shell.model.command import Command
 from synapse_hub.watch import other_processes
-from synapse_hub.watch.other_processes import START_PRECISION_S, Descendant
+from synapse_hub.watch.other_processes import Descendant
 
 # The start of a command line is enough to tell it from others.
 _MAX_CHARACTERS = 2000
@@ -52,7 +52,7 @@ class CommandProcesses:
 
     def saw(self, running: Sequence[Descendant]) -> None:
         if self.ran_since is None:
-            self.ran_since = min(process.began for process in running) - START_PRECISION_S
+            self.ran_since = min(process.began for process in running) - processes.START_PRECISION_S
             self._first_seen = self._last_seen = time.time()
         self._running, self.was_seen = running, True
 

@@ -35,7 +35,7 @@ def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
 def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:
     """A remote's ``branch`` goes from the commit ``old`` to ``new``, or is deleted. A rebased commit is not dropped."""
     if push_rewrites.forces_permanent_branch(here, branch, old, new):
-        yield ForcedPermanentBranch(branch)
+        yield ForcedPermanentBranch(branch, old)
     if new:
         replaced = push_rewrites.replaced_by_base(here, branch, old, new)
         span = ["--cherry-pick", "--right-only", "--no-merges", f"{new}...{old}", "--not", *replaced]

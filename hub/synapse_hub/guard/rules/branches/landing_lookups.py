@@ -12,7 +12,7 @@ from synapse_git.landing.destinations.remote_view import RemoteView
 from synapse_git.landing.destinations.routing import Router
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.stages import permission
+from synapse_git.landing.stages import landing_question, permission
 from synapse_git.repo import git, guard_settings, mainlines, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.branches import ref_lookups
@@ -29,13 +29,15 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
     request = permission.Request(effect.everything, effect.into, by_pr)
     chosen = _chosen(here, directory, effect, request)
     agent = _applicant(scene, here)
-    reasons = [permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)]
+    of_request = permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
+    meant = permission.meant_branches(here, request, chosen)
     is_base_known = bool(effect.base) or not effect.into
-    if (chosen or effect.everything) and is_base_known:
-        base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
-        reasons.append(permission.against_inherited(here, chosen, base_of, agent))
-    if reason := permission.joined(reasons):
-        yield Landing(reason)
+    base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
+    of_inherited, inherited = permission.against_inherited(here, meant if is_base_known else (), base_of, agent)
+    if reason := permission.joined([of_request, of_inherited]):
+        tips = {branch.name: branch.commit for branch in meant}
+        ids = landing_question.ids(request.way, tips.values(), inherited)
+        yield Landing(reason, landing_question.about_tips(here, tips), ids)
 
 
 def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.Request) -> list[Branch]:
@@ -95,7 +97,9 @@ def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Lan
         return
     is_from_worktree = scene.home is not None and scene.home.git_dir != scene.home.common_dir
     if is_from_worktree or any(source in known and known[source].root and source != moved for source in sources):
-        yield Landing("synapse.land.agents is set to ask", by_hand=True)
+        tips = {source: commit for source in sources if (commit := git.commit_id(here.root, source))}
+        ids = landing_question.ids("hand", tips.values())
+        yield Landing("synapse.land.agents is set to ask", landing_question.about_tips(here, tips), ids, by_hand=True)
 
 
 def _movement(scene: Scene, here: Checkout, effect: Effect) -> tuple[str, Sequence[str]]:

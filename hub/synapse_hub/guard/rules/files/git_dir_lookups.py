@@ -10,6 +10,7 @@ import psutil
 
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import files, process_table, repo_paths
+from synapse_git.base.processes import START_PRECISION_S
 from synapse_git.repo import checkout, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
@@ -18,7 +19,6 @@ from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import GivesUp, PrunesWorktrees
 from synapse_hub.guard.work.git_operation import open_merges, rebase_key
 from synapse_hub.guard.work.named_paths import resolved
-from synapse_hub.watch.other_processes import START_PRECISION_S
 
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.
 _AGENT_HOOKS = tuple(program.untracked or program.project for program in PROGRAMS.values())

@@ -27,7 +27,7 @@ from synapse_hub.guard.rules.model.facts import (
     UsedWorktree,
 )
 from synapse_hub.guard.rules.verdicts.objections import Harm
-from synapse_hub.guard.rules.wording import phrases
+from synapse_hub.guard.rules.wording import phrases, shown_ids
 from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Removes, Writes
 
 _MAX_NAMED_FILES = 10
@@ -90,7 +90,11 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - o
         case Stash():
             return _of_stash(fact, harms)
         case Operation(kind, place=place):
-            return [Deed("disturb", Degree.DISCARD, place.root, thing=f"unfinished {kind}", ids=(kind,))]
+            return [
+                Deed(
+                    "disturb", Degree.DISCARD, place.root, thing=f"unfinished {kind}", ids=shown_ids.of_operation(fact)
+                )
+            ]
         case UsedWorktree():
             return [_of_worktree(fact, harms)]
         case SignalledProcesses(foreign):
@@ -172,12 +176,12 @@ def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Deed:
 def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Deed:
     commits = _commits_of(dropped.commits, harms)
     branch, remote = texts.said(dropped.branch), phrases.remote(dropped.remote)
-    thing, prefix = _named(commits), ""
-    if remote:  # an approval for the local branch is none for the remote's
-        thing, prefix = f"{thing} from {texts.said(remote)}/{branch}", "remote:"
+    thing = _named(commits)
+    if remote:
+        thing += f" from {texts.said(remote)}/{branch}"
     elif branch:
         thing += f" from {branch}"
-    ids = tuple(prefix + commit.id for commit in commits)
+    ids = shown_ids.of_dropped(dropped, commits)
     return Deed("drop", Degree.DISCARD, dropped.place.root, thing=thing, ids=ids, topic=Topic.BRANCH)
 
 
@@ -220,4 +224,4 @@ def _of_worktree(used: UsedWorktree, harms: Sequence[Harm]) -> Deed:
         warnings.append(f"Git ignores {phrases.paths(used.ignored, _MAX_NAMED_FILES)} there, which would go too.")
     root, verb = used.place.root, "move" if used.is_moved else "remove"
     thing = f"worktree {repo_paths.show(root)}"
-    return Deed(verb, Degree.DISCARD, root, thing=thing, ids=("worktree",), warning=" ".join(warnings))
+    return Deed(verb, Degree.DISCARD, root, thing=thing, ids=shown_ids.of_worktree(used), warning=" ".join(warnings))

@@ -5,28 +5,16 @@ from __future__ import annotations
 import os
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from synapse_git.agents import consent
-from synapse_git.agents.consent import PERSON, Degree, Stake, Topic
+from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.base import texts
-from synapse_hub.guard.rules.model.facts import (
-    DroppedCommits,
-    ForcedPermanentBranch,
-    GitChange,
-    HeadMove,
-    Landing,
-    Loss,
-    NamedWork,
-    PushToMain,
-    Question,
-    Rewind,
-    Stash,
-)
+from synapse_hub.guard.rules.model.facts import ChangedLines, Claimed, GitChange, HeadMove, Loss, NamedWork, Question
 from synapse_hub.guard.rules.verdicts.decision import Decision
 from synapse_hub.guard.rules.verdicts.objections import Objection
-from synapse_hub.guard.rules.wording import deeds, git_changes, reasons
+from synapse_hub.guard.rules.wording import deeds, git_changes, reasons, shown_ids
 from synapse_hub.guard.rules.wording.deeds import Deed
 from synapse_hub.guard.rules.wording.holder_advice import Reader
 from synapse_hub.guard.sessions.registry import top
@@ -38,7 +26,11 @@ _ALSO_ALLOWED = {
 }
 
 
-def of(decision: Decision, reader: Reader) -> list[Stake]:
+AddContents = Callable[[Stake], Stake]
+"""Adds to a stake about uncommitted work what its holder has in the files now."""
+
+
+def of(decision: Decision, reader: Reader, add_contents: AddContents) -> list[Stake]:
     """List what the person has to approve. What no live agent holds is asked about as theirs."""
     stakes = []
     by_holder = defaultdict[str, list[Deed]](list)
@@ -48,22 +40,22 @@ def of(decision: Decision, reader: Reader) -> list[Stake]:
         is_only_persons = persons == objection.harms
         # The question about an agent's lines is enough to give them to another writer.
         if persons and (is_only_persons or not isinstance(objection.fact, NamedWork)):
-            stakes += _of_person(replace(objection, harms=persons), reader, is_alone=is_only_persons)
+            stakes += _of_person(replace(objection, harms=persons), reader, add_contents, is_alone=is_only_persons)
         for holder in dict.fromkeys(harm.holder.name for harm in objection.harms if harm.holder.is_live):
             harms = [harm for harm in objection.harms if harm.holder.is_live and harm.holder.name == holder]
             by_holder[top(holder)] += deeds.of(objection.finding, harms)
     for holder in sorted(by_holder):
-        stakes += _of_agent(holder, by_holder[holder], reader.agent)
+        stakes += _of_agent(holder, by_holder[holder], reader.agent, add_contents)
     return stakes
 
 
-def _of_person(objection: Objection, reader: Reader, *, is_alone: bool) -> list[Stake]:
+def _of_person(objection: Objection, reader: Reader, add_contents: AddContents, *, is_alone: bool) -> list[Stake]:
     """``is_alone``: no agent's work is in the same objection."""
-    fact, paths = objection.fact, [harm.item for harm in objection.harms]
+    fact, paths = objection.fact, {harm.item for harm in objection.harms}
     if isinstance(fact, GitChange):
         question = git_changes.question(fact, objection.harms, names_way_out=is_alone)
-        stake = consent.about_work(PERSON, Degree.KEEP, fact.work.place.root, set(paths), question)
-        # A script may rewrite the files each time that it runs.
+        stake = add_contents(consent.about_work(PERSON, Degree.KEEP, fact.work.place.root, paths, question))
+        # A script may rewrite the files each time that it runs, so only their content counts.
         return [stake if fact.context.is_foreseen else stake._replace(as_of=0.0)]
     explanation = reasons.of(objection, reader)
     question = "\n".join([explanation.reason, *explanation.details])
@@ -71,31 +63,32 @@ def _of_person(objection: Objection, reader: Reader, *, is_alone: bool) -> list[
         case Question(stake):
             return [stake]
         case Loss():
-            return _of_persons_loss(fact, set(paths), question)
-        case NamedWork():
-            return [consent.about_work(PERSON, deeds.degree_of_action(fact), fact.place.root, fact.paths, question)]
-        case HeadMove():
-            return [consent.about_work(PERSON, Degree.KEEP, fact.place.root, fact.at_work.edited, question)]
-        case Stash():
-            return [Stake(question, entries=" ".join(entry.id for entry in fact.entries if entry.id))]
-        case DroppedCommits() | ForcedPermanentBranch() | Landing() | PushToMain() | Rewind():
-            return [Stake(question, Topic.BRANCH)]
+            return _of_persons_loss(fact, paths, question, add_contents)
+        case NamedWork(place=place):
+            stake = consent.about_work(PERSON, deeds.degree_of_action(fact), place.root, fact.paths, question)
+        case HeadMove(place=place):
+            stake = consent.about_work(PERSON, Degree.KEEP, place.root, fact.at_work.edited, question)
+        case ChangedLines(place=place):
+            stake = consent.about_work(PERSON, Degree.EDIT, place.root, paths, question)
+        case Claimed(here, is_edit=is_edit):
+            stake = consent.about_work(PERSON, Degree.EDIT if is_edit else Degree.KEEP, here.root, paths, question)
         case _:
-            return [Stake(question)]
+            return [shown_ids.of_person(fact, objection.harms, question)]
+    return [add_contents(stake)]
 
 
-def _of_persons_loss(loss: Loss, paths: set[str], question: str) -> list[Stake]:
+def _of_persons_loss(loss: Loss, paths: set[str], question: str, add_contents: AddContents) -> list[Stake]:
     ignored = paths.intersection(file.path for file in loss.files if file.ignored)
     degree, root = deeds.degree_of(loss), loss.place.root
     stakes = []
     if edited := paths - ignored:
-        stakes.append(consent.about_work(PERSON, degree, root, edited, question))
+        stakes.append(add_contents(consent.about_work(PERSON, degree, root, edited, question)))
     if ignored:  # a server may write to its database all the time, which must not void each approval
         stakes.append(consent.about_work(PERSON, degree, root, ignored, question)._replace(as_of=0.0))
     return stakes
 
 
-def _of_agent(holder: str, all_deeds: Sequence[Deed], agent: str) -> Iterator[Stake]:
+def _of_agent(holder: str, all_deeds: Sequence[Deed], agent: str, add_contents: AddContents) -> Iterator[Stake]:
     """One question names all that would happen to the work of this idle session."""
     asked = [deed for deed in all_deeds if deed.degree is not Degree.NONE]
     if not asked:
@@ -108,13 +101,15 @@ def _of_agent(holder: str, all_deeds: Sequence[Deed], agent: str) -> Iterator[St
         sentences.append(f"A yes also lets {texts.said(agent)} {rest}, for this request only.")
     question = " ".join(sentences)
 
-    of_files = [deed for deed in asked if deed.paths or not deed.ids]
-    for root in sorted({deed.root for deed in of_files}):
-        here = [deed for deed in of_files if deed.root == root]
-        paths = {path for deed in here for path in deed.paths}
-        stake = consent.about_work(holder, max(deed.degree for deed in here), root, paths, question)
-        yield stake._replace(lasts=lasts)
+    paths_by_harm = defaultdict[tuple[str, Degree], set[str]](set)
     for deed in asked:
+        if not deed.ids:
+            paths_by_harm[deed.root, deed.degree].update(deed.paths)
+    for (root, degree), paths in sorted(paths_by_harm.items()):
+        yield add_contents(consent.about_work(holder, degree, root, paths, question)._replace(lasts=lasts))
+    for deed in asked:
+        if deed.ids and deed.paths:  # its content is in those commits or stash entries, and not in the files yet
+            yield consent.about_work(holder, deed.degree, deed.root, deed.paths, question)
         if deed.ids:
             root = os.path.realpath(deed.root) if deed.root else ""
-            yield Stake(question, deed.topic, holder, deed.degree, root, as_of=time.time(), entries=" ".join(deed.ids))
+            yield Stake(question, deed.topic, holder, deed.degree, root, as_of=time.time(), ids=deed.ids)

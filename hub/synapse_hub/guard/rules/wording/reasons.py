@@ -7,7 +7,7 @@ from typing import assert_never
 
 from synapse_git.agents.rights import Relation, Verb
 from synapse_git.base import repo_paths, texts
-from synapse_git.landing.stages import permission
+from synapse_git.landing.stages import landing_question
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.rules.model.facts import (
     ChangedLines,
@@ -97,9 +97,9 @@ def of(objection: Objection, reader: Reader) -> Explanation:  # noqa: C901 - one
             return _signalled(command, fact)
         case RemovedRepositories() | RemovedFolders():
             return fixed_reasons.unrecoverable(command, fact)
-        case Landing(reason, by_hand):
+        case Landing(reason, tips, by_hand=by_hand):
             ways = () if by_hand else ("To only try it:  synapse-git land --dry-run",)
-            return Explanation(permission.question(command, reason), ways)
+            return Explanation(landing_question.text(command, reason, tips), ways)
         case ForcedPermanentBranch(branch):
             shown = texts.said(branch)
             return Explanation(f"{command} would take commits off the remote's {shown}. Others may build on it.")

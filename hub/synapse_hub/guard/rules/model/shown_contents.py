@@ -1,0 +1,37 @@
+"""Add to a question about uncommitted work the content that its holder has in those files now."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from synapse_git.agents.consent import PERSON, Degree, Stake
+from synapse_git.agents.rights import Relation
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.lines.writers import Writer
+from synapse_hub.guard.rules.model import owners
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.registry import top
+from synapse_hub.guard.work import shown_work
+from synapse_hub.guard.work.checkouts import CheckoutLookup
+
+
+def added_to(guard: Guard, agent: str, stake: Stake) -> Stake:
+    """``stake``, which a call of ``agent`` needs, with its ``contents``. The history must be up to date."""
+    view = guard.sessions.handed(agent)
+
+    def is_holder(writer: Writer) -> bool:
+        owner = owners.of_writer(writer, view)
+        if owner.is_live:
+            return top(owner.name) == stake.holder
+        if stake.holder != PERSON or owner.relation is Relation.GIT:
+            return False
+        # A commit may take what its own script has perhaps written. Nothing is lost by that.
+        may_be_lost = owner.relation is Relation.DOUBTFUL and stake.degree > Degree.KEEP
+        return may_be_lost or not writer.may_be(agent)
+
+    with suppress(CheckoutError):  # without a history, the names of the files are all that is known
+        if here := CheckoutLookup(guard.checkouts).around(stake.root):
+            recorder = guard.work.checkout(here).recorder
+            files = shown_work.of_files(recorder, is_holder, stake.paths, with_rest=stake.lasts)
+            return stake._replace(contents=tuple(files))
+    return stake._replace(lasts=False)

@@ -1,0 +1,90 @@
+"""The ids of what a question shows, other than uncommitted work. An approval covers these, and nothing else. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.agents import consent
+from synapse_git.agents.consent import Degree, Stake, Topic
+from synapse_git.base import digests
+from synapse_hub.guard.rules.model.facts import (
+    Conflict,
+    DroppedCommits,
+    Fact,
+    ForcedPermanentBranch,
+    Landing,
+    NamedCommit,
+    Operation,
+    PartialStaging,
+    PushToMain,
+    RemovedFolders,
+    RemovedRepositories,
+    Rewind,
+    Stash,
+    UsedWorktree,
+)
+from synapse_hub.guard.rules.verdicts.objections import Harm
+
+
+def of_person(fact: Fact, harms: Sequence[Harm], question: str) -> Stake:
+    """The stake for what ``fact`` would do to things that no live agent holds."""
+    match fact:
+        case DroppedCommits():
+            commits = [commit for commit in fact.commits if not commit.owner.is_live] or fact.commits
+            return Stake(question, Topic.BRANCH, degree=Degree.DISCARD, ids=of_dropped(fact, commits))
+        case Rewind(commits=commits) if commits:
+            return Stake(question, Topic.BRANCH, degree=Degree.KEEP, ids=tuple(commit.id for commit in commits))
+        case ForcedPermanentBranch(branch, tip):
+            return Stake(question, Topic.BRANCH, ids=(consent.forced_branch_id(branch, tip),))
+        case PushToMain(remote, main):
+            return Stake(question, Topic.BRANCH, ids=(f"push {_digest(remote)} {main}",))
+        case Landing(ids=ids):
+            return Stake(question, Topic.BRANCH, ids=ids)
+        case Stash(entries=entries):
+            degree = Degree.DISCARD if any(entry.is_lost for entry in entries) else Degree.KEEP
+            # An entry that the command line makes itself has no id yet, and stands for its files.
+            items = {entry.id for entry in entries} | {harm.item for harm in harms}
+            return Stake(question, degree=degree, ids=tuple(sorted(items)))
+        case _:
+            return Stake(question, ids=_of_other(fact))
+
+
+def of_dropped(dropped: DroppedCommits, commits: Sequence[NamedCommit]) -> tuple[str, ...]:
+    """Commits that were never fetched are known only by their tip."""
+    ids = [commit.id for commit in commits] or [dropped.tip]
+    if not dropped.remote:
+        return tuple(ids)
+    # An approval for one branch of a remote is none for another, nor for the local one.
+    return tuple(f"{_digest(dropped.remote)}/{dropped.branch} {commit}" for commit in ids)
+
+
+def of_operation(operation: Operation) -> tuple[str, ...]:
+    return (f"{operation.kind} {operation.place.root}",)
+
+
+def of_worktree(used: UsedWorktree) -> tuple[str, ...]:
+    root = used.place.root
+    return (f"worktree {root}", *(f"ignored {root}/{path}" for path in used.ignored))
+
+
+def _of_other(fact: Fact) -> tuple[str, ...]:
+    match fact:
+        case Operation():
+            return of_operation(fact)
+        case UsedWorktree():
+            return of_worktree(fact)
+        case RemovedRepositories(roots, home):
+            return tuple(f"remove {path}" for path in (*roots, home) if path)
+        case RemovedFolders(paths):
+            return tuple(f"remove {path}" for path in paths)
+        case PartialStaging(place, paths):
+            return tuple(f"restage {place.root}/{path}" for path in paths)
+        case Conflict(place, paths):
+            return tuple(f"conflict {place.root}/{path}" for path in paths)
+        case _:  # only the very same finding is covered
+            return (f"{type(fact).__name__} {_digest(repr(fact))}",)
+
+
+def _digest(text: str) -> str:
+    """A remote may be an address with a token in it, which must not be stored."""
+    return digests.of("sha256", text.encode(errors="backslashreplace")).hex()[:16]

@@ -1,0 +1,101 @@
+"""Tell which tool call has started a process. An approval belongs to that call, and to no other."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names, running_calls
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import processes
+from synapse_git.base.versioned_files import NewerFormat
+
+_SHELLS = frozenset({"sh", "bash", "zsh", "dash", "fish", "ksh"})
+
+
+class _Ancestor(NamedTuple):
+    """``began``: in Unix seconds."""
+
+    began: float
+    command_line: list[str]
+
+
+def own(env: Mapping[str, str], agent: str) -> RunningCall | None:
+    """The call of ``agent`` in which this process runs."""
+    return find(env, agent, os.getpid())
+
+
+def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
+    """The call of ``agent``, in the foreground or the background, in which ``pid`` runs.
+
+    None for a process that an ended call has left behind. Where a sandbox hides the processes, it is the latest call.
+    """
+    calls = []
+    with suppress(NewerFormat):
+        calls = [call for call in running_calls.of(env, agent) if call.agent == agent]
+    if not calls:
+        return None
+    agent_pid = _pid_of(env, agent)
+    pids, is_below = running_calls.ancestry(pid, agent_pid)
+    lineage = _lineage(pids)
+    agent_began = processes.started_at(agent_pid) if agent_pid else None
+    if agent_began is None or not lineage:
+        return _by_words(calls, lineage) or running_calls.latest(env, agent)
+
+    # An orphan's new parent, such as the user's service manager, is older than the agent.
+    lineage = [ancestor for ancestor in lineage if ancestor.began >= agent_began]
+    for start in _possible_starts(lineage, is_below=is_below):
+        possible = [call for call in calls if call.may_have_started(lineage[start].began)]
+        lines = [ancestor.command_line for ancestor in reversed(lineage[start:])]
+        if call := running_calls.best_match(possible, lines):
+            return call
+        is_orphan = start == 0 and not is_below
+        if possible and not is_orphan:
+            return max(possible, key=lambda call: call.began)
+    return None
+
+
+def _pid_of(env: Mapping[str, str], agent: str) -> int:
+    """The process of the agent's program; 0 if it is unknown."""
+    name = agent.partition(agent_names.SUBAGENT)[0]
+    for session in agent_names.sessions(env):
+        if session.name == name:
+            return max(session.pid, 0)
+    return 0
+
+
+def _lineage(pids: Sequence[int]) -> list[_Ancestor]:
+    """Outermost first."""
+    lineage = []
+    for pid in reversed(pids):
+        if (began := processes.started_at(pid)) is not None:
+            lineage.append(_Ancestor(began, processes.command_line(pid)))
+    return lineage
+
+
+def _possible_starts(lineage: Sequence[_Ancestor], *, is_below: bool) -> list[int]:
+    """Where in ``lineage`` a call's command may begin: at its top, or below a process that the agent keeps."""
+    starts = [0]
+    if is_below:
+        starts.append(1)
+    shells = [index for index, ancestor in enumerate(lineage) if _is_interactive_shell(ancestor.command_line)]
+    if shells:
+        starts.append(shells[0] + 1)
+    return [start for start in dict.fromkeys(starts) if start < len(lineage)]
+
+
+def _is_interactive_shell(command_line: Sequence[str]) -> bool:
+    program, *arguments = command_line
+    is_shell = os.path.basename(program).removeprefix("-") in _SHELLS
+    return is_shell and all(argument.startswith("-") for argument in arguments if argument)
+
+
+def _by_words(calls: Sequence[RunningCall], lineage: Sequence[_Ancestor]) -> RunningCall | None:
+    """Without the agent's process, the outermost ancestor that has a call's words decides."""
+    for ancestor in lineage:
+        possible = [call for call in calls if call.may_have_started(ancestor.began)]
+        if call := running_calls.best_match(possible, [ancestor.command_line]):
+            return call
+    return None

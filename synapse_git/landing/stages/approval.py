@@ -1,0 +1,115 @@
+"""Check that an agent's landing has the person's approval, where `permission` says that it needs one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, nullcontext
+
+from synapse_git.agents import agent_names, consent, pending_calls, process_calls
+from synapse_git.agents.consent import Stake, Topic
+from synapse_git.base.errors import Refused
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.stages import landing_question, permission
+from synapse_git.landing.stages.destination import Destinations
+from synapse_git.landing.stages.people import people_in
+from synapse_git.merging.inherited_commits import UnmergedCommit
+from synapse_git.repo import git
+
+
+@contextmanager
+def applicant(invocation: Invocation) -> Iterator[permission.Applicant]:
+    """The caller, with the edit history open."""
+    from synapse_git.history import opening  # slow to load, and only agents need it
+
+    caller, here = invocation.caller, invocation.checkout
+
+    def works_in(root: str) -> bool:
+        return any(agent_names.related(name, caller.agent) for name in people_in(invocation, root))
+
+    store = opening.open_store(caller.env, here)
+    with closing(store) if store else nullcontext():
+        yield permission.Applicant(caller.agent, works_in, caller.hub, store)
+
+
+class LandingApproval:
+    """Belongs to one run of `land`. Methods raise `Refused` if an agent lacks an approval, and `CheckoutError`."""
+
+    def __init__(self, invocation: Invocation, request: permission.Request) -> None:
+        self._invocation = invocation
+        self._here = invocation.checkout
+        self._request = request
+        is_agent = agent_names.by_agent(invocation.caller.env)
+        self.is_needed = is_agent and not permission.is_unrestricted(self._here)
+
+    def check_request(self, chosen: Sequence[Branch], destinations: Destinations) -> None:
+        """Ask one question about all branches, before any of them lands."""
+        if not self.is_needed:
+            return
+        with applicant(self._invocation) as agent:
+            reason = self._reason(chosen, agent)
+            if not reason:
+                return
+            meant = permission.meant_branches(self._here, self._request, chosen)
+            of_inherited, inherited = permission.against_inherited(
+                self._here, meant, lambda branch: destinations.plan(branch).main(), agent
+            )
+        if not self._is_approved():
+            raise self._refusal(permission.joined([reason, of_inherited]), meant, inherited)
+
+    def check_branch(self, branch: Branch, main: Branch) -> None:
+        """Check again with the very commit that will land. The branch may have grown since the question."""
+        if not self.is_needed:
+            return
+        with applicant(self._invocation) as agent:
+            reason = self._reason([branch], agent)
+        if reason:
+            self.require(reason, branch, main)
+
+    def require(
+        self, reason: str, branch: Branch, main: Branch, inherited: Sequence[UnmergedCommit] = (), other_way: str = ""
+    ) -> None:
+        """For this ``reason``, landing ``branch`` and the ``inherited`` commits on ``main`` needs an approval."""
+        if not self._is_approved(inherited) or self._has_unseen_commits(branch, main):
+            raise self._refusal(reason, [branch], inherited, other_way)
+
+    def _reason(self, chosen: Sequence[Branch], agent: permission.Applicant) -> str:
+        here, request = self._here, self._request
+        return permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
+
+    def _is_approved(self, inherited: Sequence[UnmergedCommit] = ()) -> bool:
+        return self._shown_ids().issuperset(landing_question.ids(self._request.way, inherited=inherited))
+
+    def _has_unseen_commits(self, branch: Branch, main: Branch) -> bool:
+        """Would a commit land that the question did not show, and that the approved call has not made itself?"""
+        caller = self._invocation.caller
+        call = process_calls.own(caller.hub, caller.agent)
+        if call is None:
+            return True
+        seen = [main.commit, *landing_question.tips_among(self._shown_ids())]
+        listing = ("rev-list", "--timestamp", "--ignore-missing", branch.commit, "--not", *seen, "--")
+        with applicant(self._invocation) as agent:
+            for row in git.output(self._here.common_dir, *listing).splitlines():
+                committed_at, commit = row.split()
+                if not permission.is_made_since(agent, commit, int(committed_at), call.began):
+                    return True
+        return False
+
+    def _shown_ids(self) -> set[str]:
+        caller = self._invocation.caller
+        approved = pending_calls.approved(caller.hub, process_calls.own(caller.hub, caller.agent))
+        return consent.shown_ids(approved, Stake("", Topic.BRANCH))
+
+    def _refusal(
+        self, reason: str, meant: Sequence[Branch], inherited: Sequence[UnmergedCommit], other_way: str = ""
+    ) -> Refused:
+        """Leave the question for the call's repeat."""
+        caller, tips = self._invocation.caller, {branch.name: branch.commit for branch in meant}
+        question = landing_question.text("synapse-git land", reason, landing_question.about_tips(self._here, tips))
+        stake = Stake(question, Topic.BRANCH, ids=landing_question.ids(self._request.way, tips.values(), inherited))
+        how = pending_calls.refuse_running(caller.hub, process_calls.own(caller.hub, caller.agent), [stake])
+        detail = f"this landing needs the user's yes: {reason}"
+        fix = f"{how} They can also allow it permanently: git config synapse.land.agents allow"
+        if other_way:
+            fix += f"    {other_way}"
+        return Refused({"reason": "NOT_AUTHORISED", "detail": detail, "fix": fix})

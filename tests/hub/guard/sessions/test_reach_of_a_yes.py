@@ -1,0 +1,276 @@
+"""An approval covers what its question has shown, and only for the call that has asked."""
+
+import shlex
+import time
+
+import pytest
+
+from synapse_git.client.hook_protocol import ATTENDED
+from tests.simulated_agent import routes
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.outcome import Decision
+from tests.support.waiting import until
+
+COMMIT_ALL = "git commit -qam all"
+RESET = "git reset -q --hard"
+
+
+def prompted(box, cwd=None):
+    agent = SimulatedAgent.started(box, cwd, route=routes.OwnProcess, env={ATTENDED: "1"})
+    agent.event("UserPromptSubmit", prompt="a request")
+    return agent
+
+
+@pytest.fixture
+def agent(box, claude):
+    return prompted(box)
+
+
+def you_type(box, line, path="src/a.py"):
+    with (box.cwd / path).open("a") as file:
+        file.write(f"{line}\n")
+    box.synapse("diff")  # has the hub record it
+
+
+def open_dialog(agent, command, **given):
+    """Repeat a refused call, as an agent does that was asked for it."""
+    call = agent.begin("Bash", {"command": command, **given})
+    if call.decision is Decision.DENY:
+        call = agent.begin("Bash", {"command": command, **given})
+    assert call.decision is Decision.ASK, call
+    return call
+
+
+def say_yes(agent, call):
+    result = agent.shell(call.payload["tool_input"]["command"])
+    agent.end(call, failed=bool(result.code))
+    return result
+
+
+def subject(box, revision="HEAD", cwd=None):
+    return box.done("git", "log", "-1", "--format=%s", revision, cwd=cwd).strip()
+
+
+def needs_you(box):
+    return "synapse-git recover" in box.done("synapse-git", "status")
+
+
+# ---- files ----
+
+
+def test_a_commit_does_not_take_what_you_typed_while_the_dialog_was_open(box, agent):
+    you_type(box, "shown = 1")
+    call = open_dialog(agent, COMMIT_ALL)
+    you_type(box, "later = 2")
+    time.sleep(1.2)  # a save within the precision of start times may be the command's
+    assert "they will be asked" in say_yes(agent, call).text
+    assert subject(box) != "all"
+
+    assert agent.run(COMMIT_ALL, yes=True).question
+    assert subject(box) == "all"
+
+
+def test_a_formatter_in_the_approved_call_does_not_ask_again(box, agent):
+    you_type(box, "limits = {'low':1,'high':2}")
+    formatter = box.write("fmt.sh", """sed -i.old "s/'/\\"/g; s/,/, /" src/a.py; rm src/a.py.old""", cwd=box.home)
+    assert agent.run(f"sh {formatter} && {COMMIT_ALL}", yes=True).question
+    assert '"low":1, "high"' in box.done("git", "show", "HEAD:src/a.py")
+
+
+@pytest.mark.parametrize("types_more", [False, True])
+def test_a_reset_reports_only_what_was_not_shown(box, agent, types_more):
+    you_type(box, "shown = 1")
+    call = open_dialog(agent, RESET)
+    if types_more:
+        you_type(box, "later = 2")
+    say_yes(agent, call)
+    agent.run("true")
+    assert needs_you(box) is types_more
+
+
+def test_an_agent_that_went_back_to_work_hears_of_its_loss(box, agent):
+    holder = prompted(box)
+    holder.write("scratch.py", "probe = 1\n")
+    holder.event("Stop")
+    call = open_dialog(agent, "git clean -qfd")
+    holder.event("UserPromptSubmit", prompt="go on")
+    say_yes(agent, call)
+
+    told = holder.heard_by_next_call()
+    assert "synapse-git recover" in told
+    assert "Keep it that way" not in told
+    assert needs_you(box)
+
+
+@pytest.mark.parametrize("path", ["src/a.py", "src/b.py"])
+def test_the_rest_of_the_turn_excludes_lines_that_are_handed_over_later(box, agent, path):
+    holder, third = prompted(box), prompted(box)
+    holder.write("scratch.py", "probe = 1\n")
+    holder.run("echo 'first = 1' >>src/a.py")
+    holder.event("Stop")
+    say_yes(agent, open_dialog(agent, "git clean -qfd"))
+    third.edit(path, (box.cwd / path).read_text().splitlines()[0], "handed = 2")
+    third.write("claimed.py")
+    third.run(f"synapse-git handoff {holder.name}")
+    third.event("Stop")
+
+    assert path in open_dialog(agent, f"git restore {path}").question
+
+
+# ---- commits ----
+
+
+@pytest.fixture
+def colleague(box, repo):
+    """Another clone. The branch ``feat`` has one commit of yours, and is pushed."""
+    remote, clone = repo.parent / "origin.git", repo.parent / "colleague"
+    script = f"""
+        git init -q --bare {remote}; git remote add origin {remote}; git push -q origin HEAD
+        git switch -qc feat; echo x >draft.py; git add .; git commit -qm 'my draft'; git push -qu origin feat
+        git clone -q -b feat {remote} {clone}
+    """
+    box.done("sh", "-ec", script)
+    return clone
+
+
+@pytest.mark.parametrize("is_fetched", [False, True])
+def test_a_forced_push_removes_only_the_commits_that_were_shown(box, agent, colleague, is_fetched):
+    push = "git push -q --force origin HEAD~1:feat"
+    call = open_dialog(agent, push)
+    assert "my draft" in call.question
+    box.done("sh", "-ec", "echo y >fix.py; git add .; git commit -qm 'their fix'; git push -q", cwd=colleague)
+    if is_fetched:
+        box.done("git", "fetch", "-q")
+    assert say_yes(agent, call).code
+    assert subject(box, "feat", colleague.parent / "origin.git") == "their fix"
+
+    again = agent.run(push, yes=True)
+    assert ("their fix" if is_fetched else "never fetched") in again.question
+
+
+def test_a_yes_for_one_remote_branch_is_none_for_another(box, agent, colleague):
+    box.done("git", "push", "-q", "origin", "feat:copy")
+    script = box.write("more.sh", "git push -q --force origin HEAD~1:copy", cwd=box.home)
+    assert say_yes(agent, open_dialog(agent, f"git push -q --force origin HEAD~1:feat && sh {script}")).code
+    assert subject(box, "origin/copy") == "my draft" != subject(box, "origin/feat")
+
+
+@pytest.mark.parametrize("target", ["HEAD~1", "base"])
+def test_a_commit_that_you_made_while_the_dialog_was_open_is_reported(box, agent, target):
+    box.done("git", "tag", "base")
+    box.done("sh", "-ec", "echo x >draft.py; git add .; git commit -qm 'my draft'")
+    call = open_dialog(agent, f"{RESET} {target}")
+    box.done("sh", "-ec", "echo y >evening.py; git add .; git commit -qm 'my evening'")
+    say_yes(agent, call)
+    assert "my evening" in agent.heard_by_next_call()
+
+
+@pytest.fixture
+def worktree(box, repo):
+    path = repo.parent / "two"
+    box.done("git", "worktree", "add", "-q", "-b", "two", path)
+    box.done("sh", "-ec", "echo x >two.py; git add .; git commit -qm finished", cwd=path)
+    return path
+
+
+def test_a_landing_stops_at_a_commit_that_came_after_the_question(box, agent, worktree):
+    call = open_dialog(agent, "synapse-git land two")
+    assert '"finished"' in call.question
+    box.done("sh", "-ec", "echo y >half.py; git add .; git commit -qm half", cwd=worktree)
+    assert "they will be asked" in say_yes(agent, call).text
+    assert not (box.cwd / "two.py").exists()
+
+    assert '"half"' in agent.run("synapse-git land two", yes=True).question
+    assert subject(box) == "half"
+
+
+def test_a_landing_includes_what_the_approved_call_commits(box, repo, claude, worktree):
+    agent = prompted(box, worktree)
+    agent.write("mine.py")
+    assert agent.run("git add mine.py && git commit -qm mine && synapse-git land", yes=True).question
+    assert subject(box) == "mine"
+
+
+def test_the_log_quotes_the_whole_question(box, agent):
+    paths = [f"src/{'long_name_' * 5}{number}.py" for number in range(4)]
+    for path in paths:
+        you_type(box, "mine = 1", path)
+    question = agent.run("git clean -qfd", yes=True).question
+    assert paths[-1] in question
+    assert paths[-1] in box.done("synapse-git", "log", "--json").partition("would discard")[2].partition('"')[0]
+
+
+# ---- calls ----
+
+
+class Job:
+    """A script that runs ``command`` once it is released."""
+
+    def __init__(self, box, command):
+        self._go, self._output = box.home / "go", box.home / "output"
+        wait = f"while [ -d {box.home} ] && [ ! -e {self._go} ]; do sleep 0.05; done"
+        self.line = f"{wait}; {command} >{self._output}.part 2>&1; mv {self._output}.part {self._output}"
+        self.script = f"sh {box.write('job.sh', self.line, cwd=box.home)}"
+
+    def release(self):
+        self._go.touch()
+        until(self._output.exists)
+        return self._output.read_text()
+
+
+def start_in_background(agent, call):
+    wrapped = f"eval {shlex.quote(call.payload['tool_input']['command'])} && pwd -P >| /dev/null"
+    agent.route.start_job(["bash", "-c", wrapped], agent.shell_env)
+    agent.end(call, tool_response={"backgroundTaskId": "b1"})
+
+
+@pytest.mark.parametrize("how", ["background", "ampersand"])
+@pytest.mark.parametrize("command", [COMMIT_ALL, "synapse-git undo you"])
+def test_an_open_dialog_allows_nothing_to_an_earlier_job(box, agent, how, command):
+    you_type(box, "mine = 1")
+    job = Job(box, command)
+    if how == "background":
+        start_in_background(agent, agent.begin("Bash", {"command": job.script, "run_in_background": True}))
+    else:
+        agent.run(f"{job.script} >/dev/null 2>&1 &")
+        time.sleep(1.2)  # with the same words, only the time tells the job from the later call
+    open_dialog(agent, command)
+
+    assert "the user's uncommitted edits" in job.release()
+    assert "+mine = 1" in box.done("git", "diff")
+
+
+@pytest.mark.parametrize("how", ["background", "ampersand"])
+@pytest.mark.parametrize("command", [COMMIT_ALL, "synapse-git undo you"])
+def test_a_yes_holds_for_its_call_in_the_background(box, agent, how, command):
+    you_type(box, "mine = 1")
+    job = Job(box, command)
+    if how == "background":
+        start_in_background(agent, open_dialog(agent, job.line, run_in_background=True))
+    else:
+        say_yes(agent, open_dialog(agent, f"({job.line}) >/dev/null 2>&1 &"))
+    agent.run("true")
+
+    said = job.release()
+    assert not box.done("git", "diff"), said
+    assert not needs_you(box)
+
+
+def test_a_background_yes_is_not_lent_to_a_later_call(box, agent):
+    you_type(box, "mine = 1")
+    start_in_background(agent, open_dialog(agent, Job(box, COMMIT_ALL).line, run_in_background=True))
+    script = box.write("other.sh", COMMIT_ALL, cwd=box.home)
+    assert agent.run(f"sh {script}", check=False).status
+    assert subject(box) != "all"
+
+
+def test_a_background_script_is_asked_about_once(box, agent):
+    you_type(box, "mine = 1")
+    job = Job(box, COMMIT_ALL)
+    start_in_background(agent, agent.begin("Bash", {"command": job.script, "run_in_background": True}))
+    other = agent.begin_command("git status")
+    assert "they will be asked" in job.release()
+    agent.end(other)
+
+    start_in_background(agent, open_dialog(agent, job.script, run_in_background=True))
+    until(lambda: subject(box) == "all")
