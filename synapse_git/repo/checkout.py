@@ -202,7 +202,9 @@ class Checkout:
 
     def installed(self) -> bool:
         """Was the guard put in here, wherever Git is led by now, and whoever has displaced some of it?"""
-        return is_ours(self.common_dir + "/hooks/pre-applypatch") or self.guarded() or self.guarded("pre-applypatch")
+        if is_ours(self.common_dir + "/hooks/pre-applypatch") or self.guarded() or self.guarded("pre-applypatch"):
+            return True
+        return layout.includes_stand_ins(self.common_dir)
 
     def displaced(self) -> str:
         """What keeps Git from a guard that was put in here, in words; '' if nothing does, or there is none."""

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from synapse_git.repo import config_places
 from synapse_git.repo.checkout import Checkout
 
-# Minimum time between two attempts in one repository: the other tool may displace them whenever it runs.
+# Minimum time between two attempts in one checkout: the other tool may displace them whenever it runs.
 _RETRY_S = 60.0
 
 log = logging.getLogger("synapse_hub")
@@ -27,9 +27,9 @@ class DisplacedHooks:
 
     def restore(self, here: Checkout) -> None:
         problem = here.displaced()
-        if not problem or self._tried_at.get(here.common_dir, 0.0) > time.time() - _RETRY_S:
+        if not problem or self._tried_at.get(here.git_dir, 0.0) > time.time() - _RETRY_S:
             return
-        self._tried_at[here.common_dir] = time.time()
+        self._tried_at[here.git_dir] = time.time()
         command = [sys.executable, "-I", "-m", "synapse_git", "-C", here.root, "install"]
         env = config_places.users_env({**os.environ, **self._env}, here.root)
         ended = subprocess.run(command, env=env, capture_output=True, check=False)

@@ -83,6 +83,10 @@ class CheckoutLookup:
                 claimable.setdefault(place[0], {})[place[1]] = None
         return [Located(here, [*spelled]) for here, spelled in claimable.items()]
 
+    def visited(self) -> list[Checkout]:
+        """The guarded checkouts that have been looked up so far."""
+        return [here for here in self._by_root.values() if here]
+
     def worktrees(self, here: Checkout) -> Iterator[Checkout]:
         """All worktrees of the repository that can be opened, ``here`` included."""
         for git_dir in checkout.every(here.common_dir):
