@@ -1,6 +1,7 @@
-"""The directories of synapse-git itself, which lie in the checkout if a home directory is a repository.
+"""The directories in a checkout that hold a version control tool's own data. They are never recorded.
 
-They are never recorded: each copy of the history would be a change to copy.
+Those of synapse-git lie there if a home directory is a repository: each copy of the history would be a change to copy.
+jj rewrites its files at every command, and none of that is anybody's work.
 """
 
 from __future__ import annotations
@@ -11,10 +12,12 @@ from collections.abc import Mapping
 from synapse_git.base import hub_process, repo_paths
 from synapse_git.history.storage import location
 
+JJ = ".jj"
+
 
 def beneath(root: str, env: Mapping[str, str]) -> frozenset[str]:
-    """Those that lie in the checkout at ``root``, relative to it."""
+    """Those of the checkout at ``root``, relative to it. They need not exist."""
     top = os.path.realpath(root).rstrip("/") + "/"
     places = map(os.path.realpath, (hub_process.state_dir(env), hub_process.data_dir(env), location.top(env)))
     inside = (place.removeprefix(top) for place in places if place.startswith(top))
-    return frozenset(repo_paths.from_bytes(os.fsencode(path)) for path in inside)
+    return frozenset(repo_paths.from_bytes(os.fsencode(path)) for path in inside) | {JJ}
