@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import stat
 from collections.abc import Iterator
 from contextlib import suppress
@@ -62,6 +63,8 @@ class Reversals:
             standing = replacing.snapshot(lost.full)
             now = files.read(lost.full, HISTORY_MAX_FILE_BYTES) if stat.S_ISREG(standing.mode) else None
         except OSError as error:
+            if error.errno == errno.ELOOP:  # a link has replaced its folder: writing it fails, and says what to do
+                return lost
             raise CheckoutError(f"it cannot be read: {error.strerror}") from error
         copy = replace(lost.copy, mode=_mode(lost, standing))
         if _holds_nothing_new(lost, standing, now):

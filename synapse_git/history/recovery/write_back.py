@@ -71,7 +71,10 @@ def _check_way(root: str, path: str) -> None:
         if above == path and is_directory and not _remove_if_empty(full):
             raise CheckoutError(f"{repo_paths.show(path)} is a directory now. Move it away, and try again")
         if above != path and os.path.lexists(full) and not is_directory:
-            raise CheckoutError(f"{repo_paths.show(above)} is no longer a directory. Move it away, and try again")
+            way = "Move it away, and try again"
+            if os.path.islink(full):
+                way = f"Remove the link that is there now, and try again: rm {texts.shell(os.fsdecode(full))}"
+            raise CheckoutError(f"{repo_paths.show(above)} is no longer a directory. {way}")
 
 
 def _remove_if_empty(directory: bytes) -> bool:
