@@ -37,6 +37,7 @@ from synapse_git.repo import git, uncommitted
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _PERSONS: Writers = frozenset({PERSON})
+_GITS: Writers = frozenset({Writer(how="git")})
 # This many files that HEAD lacks are tried as a file's other name.
 _MAX_RENAMED = 20
 
@@ -144,6 +145,10 @@ class GitReturns:
             return False
         is_untouched = not draft.changed or (not reading.old and _is_version(draft, previous))
         added, removed = _fresh(draft)
+        if is_untouched and not reading.old and commit == self._old_head and self._has_left_files_behind:
+            draft.returned.append(_hunk(_GITS, added, removed, is_whole=True))
+            draft.cause = draft.cause._replace(writer=replace(draft.cause.writer, how="git"))
+            return True
         if not is_untouched:
             change = self._change(reading.base, previous)
             # An edit of lines that were just committed removes them too, but no reset has taken place.
@@ -178,6 +183,16 @@ class GitReturns:
         if is_explained and has_known_writer:
             rest_owners = hunks[0].owners if hunks else self._owners_now(commits[0].owners, commits[0].at, draft)
         return [*hunks, _hunk(rest_owners, added, removed, is_whole=is_whole)]
+
+    @cached_property
+    def _has_left_files_behind(self) -> bool:
+        """Has the branch gained commits that never reached the files? What differs then is nobody's edit.
+
+        A step back is like a soft reset, which uncommits somebody's work.
+        """
+        if not self._head or not self.head_path.has_bypassed_files(self._head):
+            return False
+        return bool(uncommitted.ask(self._tree.root, ["rev-list", "-1", self._head, f"^{self._old_head}", "--"]))
 
     @cached_property
     def _has_old_head(self) -> bool:

@@ -11,6 +11,8 @@ from synapse_git.repo import refs
 _MAX_MOVES = 200
 # How the reflog names the moves that add commits and leave the files up to date. An amend may drop changes.
 _ADVANCES = ("commit:", "commit (merge):", "merge ", "pull", "cherry-pick:", "revert:")
+# How it names those that touch neither the files nor the index: `git update-ref`, and a push into the checkout.
+_REF_UPDATES = ("", "push")
 
 
 class HeadPath:
@@ -51,6 +53,12 @@ class HeadPath:
         """The last commit that was made of the checkout's files before any other move, '' for none."""
         own = [*takewhile(_commits_the_files, self._moves or ())]
         return own[-1].commit if own else ""
+
+    def has_bypassed_files(self, head: str) -> bool:
+        """Did HEAD come to ``head`` by a mere update of its ref? One from another worktree is not in this reflog."""
+        if not self._log:
+            return False
+        return self._log[0].commit != head or self._log[0].message in _REF_UPDATES
 
     def reset_commits(self, began: float) -> list[str]:
         """The commits that resets have left in a call which ``began`` at that Unix time, newest first.
