@@ -16,7 +16,7 @@ from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
 from synapse_git.landing.model import results as landing_results
-from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo import checkout, guard_settings, orphaned_worktrees
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, marks
 from synapse_git.views.reader import Reader
@@ -89,7 +89,7 @@ def _add_untrusted_hooks(warnings: Warnings, here: Checkout, env: Mapping[str, s
 
 
 def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], reader: Reader) -> None:
-    """Recent losses, damage, and work that is too large to be copied."""
+    """Recent losses, damage, pruned worktrees, and work that is too large to be copied."""
     folder = location.folder(env, here.outer.common_dir)
     if not location.exists(folder):
         return
@@ -99,6 +99,7 @@ def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], rea
     try:
         with closing(Store(folder)) as store:
             lost = backlog.unseen_losses(env, store)
+            worktrees = store.worktrees()
             pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees_with_files()]
     except HistoryError as error:
         warnings.other.append(str(error))
@@ -115,6 +116,13 @@ def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], rea
             f"{texts.span(time.time() - set_aside_at)} ago the edit history was damaged, and a new one began. "
             "See: synapse-git doctor"
         )
+    for worktree in worktrees:
+        if orphaned_worktrees.is_orphan(worktree.root, here.common_dir):
+            repair = orphaned_worktrees.repair_command(here, worktree.root, worktree.head)
+            warnings.other.append(
+                f"Git no longer works in {repo_paths.show(worktree.root)}: its record was pruned, "
+                f"perhaps from a container. Its files are still there. To repair it: {repair}"
+            )
     if large := [path for some in pending for path, state in some.items() if upkeep.is_too_large(path, state)]:
         warnings.other.append(
             f"too large to be copied, so it could not be recovered: {texts.few([*map(repo_paths.show, large)])}"

@@ -1,0 +1,45 @@
+"""Worktrees whose files are there, but whose record in the repository has been pruned. Git no longer works in them."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base import layout, texts
+from synapse_git.repo import checkout, git, refs
+from synapse_git.repo.checkout import Checkout
+
+
+def is_orphan(root: str, common_dir: str) -> bool:
+    """Does the ``.git`` file in ``root`` name a record of this repository that is gone? It starts no Git."""
+    if not os.path.isfile(f"{root}/.git"):
+        return False
+    record = os.path.realpath(layout.git_dir_of(root))
+    return os.path.dirname(record) == f"{os.path.realpath(common_dir)}/worktrees" and not os.path.exists(record)
+
+
+def repair_command(here: Checkout, root: str, head: str) -> str:
+    """Make the command that gives the orphan at ``root`` a new record, and changes none of its files.
+
+    ``git worktree repair`` alone cannot do that. ``head``: the orphan's last known commit. Raises: CheckoutError.
+    """
+    branch = _free_branch_at(here, head)
+    start = texts.shell(branch) if branch else f"--detach {head or 'HEAD'}"
+    scratch = f"{root}.repair"
+    steps = (
+        f"git -C {texts.shell(here.root)} worktree add -q --no-checkout {texts.shell(scratch)} {start}",
+        f"mv {texts.shell(scratch + '/.git')} {texts.shell(root + '/.git')}",
+        f"rmdir {texts.shell(scratch)}",
+        f"git -C {texts.shell(root)} worktree repair",
+        f"git -C {texts.shell(root)} reset -q",
+    )
+    return " && ".join(steps)
+
+
+def _free_branch_at(here: Checkout, commit: str) -> str:
+    """The only branch at ``commit`` that no worktree has checked out; '' if there is none, or several."""
+    if not commit:
+        return ""
+    listing = ("for-each-ref", f"--points-at={commit}", "--format=%(refname:lstrip=2)", "refs/heads")
+    branches = set(git.output(here.root, *listing, ok=(0, 129)).splitlines())
+    branches -= {refs.branch(git_dir) for git_dir in checkout.every(here.common_dir)}
+    return branches.pop() if len(branches) == 1 else ""
