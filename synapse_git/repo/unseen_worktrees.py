@@ -10,7 +10,7 @@ import os
 from typing import NamedTuple
 
 from synapse_git.base import layout, repo_paths, texts
-from synapse_git.repo import checkout
+from synapse_git.repo import checkout, checkout_ids
 
 
 class Unseen(NamedTuple):
@@ -45,9 +45,14 @@ def of(common_dir: str) -> list[Unseen]:
     ]
 
 
-def endangered_by_prune(common_dir: str) -> list[Unseen]:
-    """Those that are known to exist under another path, and that ``git worktree prune`` would break."""
-    return [one for one in of(common_dir) if one.found_at and not one.is_locked]
+def has_other_side(common_dir: str) -> bool:
+    """Do a host and a container share the repository? Raises: CheckoutError.
+
+    That shows if the other side has the guard too, or if the checkout is mounted by itself.
+    """
+    if os.path.ismount(common_dir) or os.path.ismount(os.path.dirname(common_dir)):
+        return True
+    return any(binding.is_elsewhere() for binding in checkout_ids.bindings(common_dir))
 
 
 def advice(common_dir: str, recorded: str) -> str:

@@ -124,7 +124,7 @@ def test_the_advice_for_a_deleted_worktree_spares_those_of_the_container(tmp_pat
         host.done("git", "worktree", "add", "-q", "--detach", deleted)
         shutil.rmtree(deleted)
         assert len(unseen_worktrees.of(common_dir)) == 4
-        (one,) = unseen_worktrees.endangered_by_prune(common_dir)
+        (one,) = [one for one in unseen_worktrees.of(common_dir) if one.found_at and not one.is_locked]
         assert one.found_at == str(host.cwd / "trees/one")
         assert "git worktree" not in unseen_worktrees.advice(common_dir, one.recorded)
         host.done("sh", "-c", unseen_worktrees.advice(common_dir, str(deleted)).rpartition(": ")[2])

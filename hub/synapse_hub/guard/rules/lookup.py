@@ -11,7 +11,13 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import git_refusals, process_lookups
 from synapse_hub.guard.rules.branches import forced_pushes, landing_lookups, push_lookups, ref_lookups
 from synapse_hub.guard.rules.commands import resolve
-from synapse_hub.guard.rules.files import commit_lookups, file_lookups, git_dir_lookups, other_repositories
+from synapse_hub.guard.rules.files import (
+    commit_lookups,
+    file_lookups,
+    git_dir_lookups,
+    other_repositories,
+    replaced_ignored,
+)
 from synapse_hub.guard.rules.head import unbranched_commits
 from synapse_hub.guard.rules.model.facts import (
     DroppedCommits,
@@ -84,6 +90,7 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
         if step.directory and (here := scene.checkout(step.directory)):
             for fact in _in_checkout(scene, here, step.directory, effect):
                 yield _with_place(scene, here, fact)
+            yield from replaced_ignored.by(scene, here, effect)
             yield from landing_lookups.merged_by_hand(scene, here, effect)
         return
     match effect:
@@ -153,7 +160,7 @@ def _in_checkout(  # noqa: C901 - one case for each effect
         case Pushes():
             yield from push_lookups.foreseen(scene, here, effect)
         case PrunesWorktrees():
-            yield from git_dir_lookups.pruned(here, effect)
+            yield from git_dir_lookups.pruned(scene, here, effect)
         case _:
             assert_never(effect)
 

@@ -1,4 +1,4 @@
-"""Would an agent's push move the remote's main, in a repository that lands by pull request?
+"""Would an agent's push move the remote's main by accident, or in a repository that lands by pull request?
 
 The command line is judged by the last fetch. Git's hook judges again by the real refs, so doubt here means no question.
 """
@@ -31,22 +31,42 @@ from synapse_hub.guard.shell.model.effects import (
 
 def foreseen(scene: Scene, here: Checkout, effect: Pushes) -> Iterator[PushToMain]:
     """Judge a push before its command line runs."""
-    if not remotes.uses_pull_requests(here.settings):
-        return
     current = _current_branch(scene, here)
     settings = PushSettings(here.root, current, _overrides(scene, here, current))
     remote = effect.remote or settings.default_remote()
     for main in _mains(here, remote):
         for update in settings.updates(effect, remote, main):
-            if _moves(scene, here, update, f"refs/remotes/{remote}/{main}", current):
-                yield PushToMain(remote, main, current)
+            unnamed_from = _unnamed_source(here, effect, update, main)
+            needs_approval = unnamed_from or remotes.uses_pull_requests(here.settings)
+            if needs_approval and _moves(scene, here, update, f"refs/remotes/{remote}/{main}", current):
+                yield PushToMain(remote, main, current, unnamed_from)
 
 
 def under_way(here: Checkout, running: Step, remote: str, branch: str) -> Iterator[PushToMain]:
     """Judge a push that Git's hook reports: the command ``running`` changes ``branch`` on ``remote``."""
-    is_dry_run = running.name == "git push" and not any(isinstance(effect, Pushes) for effect in running.effects)
-    if not is_dry_run and remotes.uses_pull_requests(here.settings) and branch in _mains(here, remote):
-        yield PushToMain(remote, branch, refs.branch(here.git_dir))
+    push = next((effect for effect in running.effects if isinstance(effect, Pushes)), None)
+    is_dry_run = running.name == "git push" and push is None
+    if is_dry_run or branch not in _mains(here, remote):
+        return
+    current = refs.branch(here.git_dir)
+    unnamed_from = ""
+    if push:
+        settings = PushSettings(here.root, current, _options(running))
+        for update in settings.updates(push, remote, branch):
+            unnamed_from = unnamed_from or _unnamed_source(here, push, update, branch)
+    if unnamed_from or remotes.uses_pull_requests(here.settings):
+        yield PushToMain(remote, branch, current, unnamed_from)
+
+
+def _unnamed_source(here: Checkout, push: Pushes, update: Update, main: str) -> str:
+    """The other branch that Git's settings send to ``main``; '' if it is main itself, or the command names main."""
+    destinations = {refspec.removeprefix("+").rpartition(":")[2] for refspec in push.refspecs}
+    if not destinations.isdisjoint((main, f"heads/{main}", HEADS + main)):
+        return ""
+    source = update.source.removeprefix(HEADS)
+    if source in (main, mainlines.read(here.common_dir).local_main):
+        return ""
+    return source
 
 
 def _mains(here: Checkout, remote: str) -> list[str]:
@@ -80,10 +100,12 @@ def _overrides(scene: Scene, here: Checkout, current: str) -> dict[str, str | No
     for _, effect in scene.earlier_effects(here):
         if isinstance(effect, Configures) and effect.scope != "command":
             overrides[effect.key] = effect.value
-    for effect in scene.current.effects:
-        if isinstance(effect, Configures):
-            overrides[effect.key] = effect.value
-    return overrides
+    return overrides | _options(scene.current)
+
+
+def _options(push: Step) -> dict[str, str | None]:
+    """The settings that the command makes with ``-c``."""
+    return {effect.key: effect.value for effect in push.effects if isinstance(effect, Configures)}
 
 
 def _moves(scene: Scene, here: Checkout, update: Update, tracking_ref: str, current: str) -> bool:

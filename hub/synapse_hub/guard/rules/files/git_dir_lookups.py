@@ -12,6 +12,7 @@ from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import files, process_table, repo_paths
 from synapse_git.repo import checkout, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.unseen_worktrees import Unseen
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules.model.facts import Damage, Fact, Operation, PrunedWorktree
 from synapse_hub.guard.rules.model.scene import Scene
@@ -100,11 +101,20 @@ def _ends_earlier(scene: Scene, here: Checkout, name: str) -> bool:
     return False
 
 
-def pruned(here: Checkout, effect: PrunesWorktrees) -> Iterator[PrunedWorktree]:
-    """The worktrees that Git would forget although they exist under another path."""
-    for worktree in unseen_worktrees.endangered_by_prune(here.common_dir):
-        if effect.root in ("", os.path.realpath(worktree.recorded)):
+def pruned(scene: Scene, here: Checkout, effect: PrunesWorktrees) -> Iterator[PrunedWorktree]:
+    """The worktrees that Git would forget although they exist under another path, or may exist out of sight."""
+    for worktree in unseen_worktrees.of(here.common_dir):
+        if worktree.is_locked or effect.root not in ("", os.path.realpath(worktree.recorded)):
+            continue
+        if worktree.found_at or _may_be_on_other_side(scene, here, worktree):
             yield PrunedWorktree(worktree.found_at, worktree.recorded)
+
+
+def _may_be_on_other_side(scene: Scene, here: Checkout, worktree: Unseen) -> bool:
+    """One that this side's history has recorded was in sight once, and so has really been deleted."""
+    if not unseen_worktrees.has_other_side(here.outer.common_dir):
+        return False
+    return scene.work.histories.of(here).store.worktree_at(worktree.recorded) is None
 
 
 def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
@@ -133,8 +143,12 @@ def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *
 def _in_records(scene: Scene, here: Checkout, path: str, names: Sequence[str], *, removes: bool) -> Iterator[Fact]:
     """The record of a worktree that is gone may go."""
     for worktree in unseen_worktrees.of(here.common_dir):
-        if removes and worktree.found_at and repo_paths.covers(path, os.path.realpath(worktree.git_dir)):
+        if not removes or not repo_paths.covers(path, os.path.realpath(worktree.git_dir)):
+            continue
+        if worktree.found_at:
             yield Damage(path, "worktree record")
+        elif _may_be_on_other_side(scene, here, worktree):
+            yield PrunedWorktree("", worktree.recorded)
     for git_dir in checkout.every(here.common_dir)[1:]:
         if names and os.path.basename(git_dir) != names[0]:
             continue

@@ -49,6 +49,7 @@ from synapse_hub.guard.rules.model.facts import (
     StaleIndex,
     Stash,
     StashEntry,
+    StrayEntries,
     Unchecked,
     UsedWorktree,
 )
@@ -146,7 +147,7 @@ def _harms(fact: Fact) -> Iterable[Harm]:  # noqa: C901 - one case for each kind
             return [Harm(PERSON, Verb.TAKE)]
         case Setting() | Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch():
             return ()
-        case StaleIndex() | RevertingCommit() | Unchecked():
+        case StaleIndex() | StrayEntries() | RevertingCommit() | Unchecked():
             return ()
         case _:
             assert_never(fact)
@@ -160,7 +161,7 @@ def _final(fact: Fact) -> Final | None:
             return Final.ALWAYS_DENIED
         case SignalledProcesses(foreign) if any(process.is_program for process in foreign):
             return Final.ALWAYS_DENIED
-        case StaleIndex() | RevertingCommit():
+        case StaleIndex() | StrayEntries() | RevertingCommit():
             return Final.NEEDS_CORRECTION
         case Unchecked():
             return Final.UNCHECKED

@@ -22,6 +22,7 @@ from synapse_hub.guard.rules.model.facts import (
     Setting,
     StaleIndex,
     Stash,
+    StrayEntries,
 )
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.wording.phrases import Holders
@@ -43,6 +44,7 @@ OTHER_DIRECTORY = "If this should run in another directory, name that in the com
 # A loop may leave work under a new name in each pass, and a refusal must not grow with that.
 MAX_EARLIER_SESSIONS = 2
 
+_SPECIAL_IN_PATTERNS = re.compile(r"[*?[\\ ]")
 _MAX_PATHS = 100
 _MAX_LEFT_OVER_FILES = 10
 _WILDCARDS = frozenset("*?[\\")
@@ -249,6 +251,15 @@ def catch_up(stale: StaleIndex) -> str:
         if paths
     ]
     return f"Bring them up to date, then commit again:  {' && '.join(steps)}"
+
+
+def leave_out(strays: StrayEntries) -> str:
+    """Unstage them, and keep the next ``git add -A`` from staging them again."""
+    paths = [*strays.links, *strays.worktrees]
+    patterns = ["/" + _SPECIAL_IN_PATTERNS.sub(r"\\\g<0>", path) for path in paths]
+    unstage = _git(strays.place, "reset -q", paths)
+    exclude = f"printf '\\n%s\\n' {_typed(patterns)} >>{texts.shell(strays.exclude_file)}"
+    return f"Leave that out, then commit again:  {unstage} && {exclude}"
 
 
 def own_stash(stash: Stash) -> str:

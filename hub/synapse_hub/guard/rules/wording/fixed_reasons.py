@@ -18,11 +18,13 @@ from synapse_hub.guard.rules.model.facts import (
     RemovedRepositories,
     Setting,
     StaleIndex,
+    StrayEntries,
 )
 from synapse_hub.guard.rules.verdicts.objections import STRUCTURAL_SETTINGS
 from synapse_hub.guard.rules.wording import advice, phrases
 
 _MAX_NAMED = 3
+_IF_INTENDED = f'If that is intended:  {advice.OVERRIDE}="why" git commit …'
 
 
 def unrecoverable(command: str, removed: RemovedRepositories | RemovedFolders) -> Explanation:
@@ -40,20 +42,34 @@ def unrecoverable(command: str, removed: RemovedRepositories | RemovedFolders) -
 
 def push_to_main(command: str, push: PushToMain) -> Explanation:
     remote = phrases.remote(push.remote)
-    reason = f"{command} would move {texts.said(push.main)} on {texts.said(remote)} without a pull request."
-    if push.current in ("", push.main):
+    main, branch = texts.said(push.main), push.unnamed_from or push.current
+    if push.unnamed_from:
+        reason = (
+            f"{command} would move {main} on {texts.said(remote)}, although it does not name {main}: "
+            f"Git's settings send {texts.said(branch)} there."
+        )
+    else:
+        reason = f"{command} would move {main} on {texts.said(remote)} without a pull request."
+    if branch in ("", "HEAD", push.main):
         way = f"To push to a new branch instead:  git push {texts.shell(remote)} HEAD:refs/heads/NAME"
         return Explanation(reason, (way,))
-    refspec = texts.shell(f"{push.current}:refs/heads/{push.current}")
+    refspec = texts.shell(f"{branch}:refs/heads/{branch}")
     way = f"To push your branch under its own name:  git push -u {texts.shell(remote)} {refspec}"
     return Explanation(reason, (way, "To open a pull request:  synapse-git land --pr"))
 
 
 def pruned_worktree(command: str, pruned: PrunedWorktree) -> Explanation:
-    reason = (
-        f"{command} would break the worktree {repo_paths.show(pruned.root)}. "
-        f"Git knows it as {repo_paths.show(pruned.recorded)}, which may be its path in a container or on the host."
-    )
+    recorded = repo_paths.show(pruned.recorded)
+    if pruned.root:
+        reason = (
+            f"{command} would break the worktree {repo_paths.show(pruned.root)}. "
+            f"Git knows it as {recorded}, which may be its path in a container or on the host."
+        )
+    else:
+        reason = (
+            f"{command} would break the worktree {recorded}, if it still exists. "
+            "A host and a container share this repository, and one cannot see the worktrees of the other."
+        )
     way = f"To keep it, lock it first, in a call of its own:  git worktree lock {texts.shell(pruned.recorded)}"
     return Explanation(reason, (way,))
 
@@ -67,7 +83,20 @@ def partial_staging(command: str, staging: PartialStaging) -> Explanation:
 def stale_index(command: str, stale: StaleIndex) -> Explanation:
     files = phrases.paths([*stale.behind, *stale.staged], _MAX_NAMED)
     reason = f"{command} would revert a recent commit in {files}: the branch has moved, and the index was left behind."
-    return Explanation(reason, (advice.catch_up(stale), f'If that is intended:  {advice.OVERRIDE}="why" git commit …'))
+    return Explanation(reason, (advice.catch_up(stale), _IF_INTENDED))
+
+
+def stray_entries(command: str, strays: StrayEntries) -> Explanation:
+    reasons = []
+    if strays.links:
+        reasons.append(
+            f"{command} would add {phrases.paths(strays.links, _MAX_NAMED)} as a link that leads out of the checkout. "
+            "Wherever it is merged or pulled, Git deletes the ignored files at that path to make room for the link."
+        )
+    if strays.worktrees:
+        worktrees = phrases.paths(strays.worktrees, _MAX_NAMED)
+        reasons.append(f"{command} would add the worktree {worktrees} as a submodule that nobody can check out.")
+    return Explanation(reasons[0], (advice.leave_out(strays), _IF_INTENDED), tuple(reasons[1:]))
 
 
 def setting(command: str, forbidden: Setting) -> Explanation:

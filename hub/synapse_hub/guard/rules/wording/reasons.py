@@ -38,6 +38,7 @@ from synapse_hub.guard.rules.model.facts import (
     SignalledProcesses,
     StaleIndex,
     Stash,
+    StrayEntries,
     Unchecked,
     UsedWorktree,
 )
@@ -111,6 +112,8 @@ def of(objection: Objection, reader: Reader) -> Explanation:  # noqa: C901 - one
             return fixed_reasons.partial_staging(command, fact)
         case StaleIndex():
             return fixed_reasons.stale_index(command, fact)
+        case StrayEntries():
+            return fixed_reasons.stray_entries(command, fact)
         case RevertingCommit(root, reverted):
             return git_changes.refused_revert(reverted, root)
         case Setting():
@@ -148,6 +151,10 @@ def _loss(command: str, loss: Loss, harms: Sequence[Harm]) -> Explanation:
         outlook = _AFTER_AUTOSTASH.get(loss.comes_back, "")
         reason = f"{command} would {verb} {phrases.persons_edits([*holders])}.{outlook}"
     details = ("It is too large or excluded, so no copy of it can be kept.",) if loss.uncopied else ()
+    if loss.is_replaced:
+        why = "The command brings a tracked file or link that takes that place."
+        way = "To keep those files, move them to another ignored folder first."
+        return Explanation(reason, (way,), (why, *details))
 
     ways = advice.correct_guesses(loss.place, holders)
     ways = [*advice.spare_others(command, loss, holders, has_other_way=bool(ways)), *ways]

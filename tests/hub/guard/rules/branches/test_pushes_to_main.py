@@ -1,4 +1,4 @@
-"""Where branches land by pull request, an agent's push that would move the remote's main needs a yes."""
+"""An agent's push to the remote's main needs a yes if it is an accident, or if branches land by pull request."""
 
 import re
 
@@ -85,6 +85,18 @@ def test_the_advice_runs_and_so_does_the_push_after_a_yes(box, repo, agent):
 def test_neither_the_person_nor_local_landing_is_concerned(box, repo, agent):
     sh(box, repo, "git push -q origin HEAD:main; git config synapse.land.by local")
     assert agent.run("git commit --allow-empty -m more && git push origin HEAD:main").ok
+
+
+@reads_advice
+def test_by_default_only_a_push_from_another_branch_that_does_not_name_main_asks(box, repo, agent):
+    sh(box, repo, "git config --unset synapse.land.by; git config push.default upstream; git branch -f main Fix")
+    assert verdicts(agent, "git push", "git push -u origin Fix") == ["ask"] * 2
+    meant = ["git push origin HEAD:main", "git push origin main", "git push --all", "git push origin Fix:Fix"]
+    assert verdicts(agent, *meant) == ["allow"] * len(meant)
+
+    refused = agent.run("git branch -m login && git push -u origin login", check=False)
+    assert "it does not name main" in refused.text
+    assert agent.run(way(refused.text, "To push your branch")).ok
 
 
 def test_a_push_from_a_script_is_stopped_by_gits_hook(box, agent):

@@ -1,0 +1,101 @@
+"""A link does not replace an ignored folder unasked, and a nested worktree is not committed."""
+
+import pytest
+
+from tests.hub.guard.commanding import box, reads_advice, repo, sh, unknown_reader, verdicts, way
+from tests.simulated_agent.agent import SimulatedAgent
+
+__all__ = ["box", "repo", "unknown_reader"]
+
+COMMIT_ALL = "git add -A && git commit -qm all"
+
+
+@pytest.fixture
+def data(box, repo):
+    """The user's ignored folder."""
+    sh(box, repo, "echo 'data/' >>.gitignore; git commit -qam ignore; mkdir data; echo labelled >data/labels.csv")
+    return repo / "data"
+
+
+def committed(box, root):
+    return box.git("ls-tree", "-r", "--name-only", "HEAD", cwd=root).out.splitlines()
+
+
+@pytest.mark.parametrize("name", ["data", "my [env]"])
+def test_the_commit_of_a_link_to_an_ignored_folder_is_refused_with_the_cure(box, repo, data, name):
+    sh(box, repo, f"mkdir 'my [env]'; echo '*' >'my [env]/.gitignore'; git worktree add -q {repo}-two")
+    agent = SimulatedAgent(box, repo.with_name(f"{repo.name}-two"))
+    agent.run(f"ln -s '{repo}/{name}' '{name}' && echo new >new.txt")
+    refused = agent.run(COMMIT_ALL, check=False)
+    assert "as a link that leads out" in refused.text
+
+    agent.run(way(refused.text, "Leave that out"))
+    agent.run(COMMIT_ALL)
+    assert "new.txt" in committed(box, agent.cwd)
+    assert name not in committed(box, agent.cwd)
+
+
+def test_ordinary_links_pass_and_so_does_an_override(box, repo):
+    agent = SimulatedAgent(box, repo)
+    agent.run(f"ln -s src code && ln -s src/a.py main.py && ln -s {box.home} home && {COMMIT_ALL}")
+    assert {"code", "main.py", "home"} <= set(committed(box, repo))
+
+    agent.run(f"ln -s {box.home} build && git add build && rm build")  # no worktree has that ignored folder
+    assert "as a link that leads out" in agent.run("git commit -qm build", check=False).text
+    agent.run("SYNAPSE_OVERRIDE=wanted git commit -qm build")
+
+
+@reads_advice
+def test_whatever_brings_the_link_is_judged_as_a_removal(box, repo, data):
+    sh(box, repo, f"git worktree add -q {repo}-two -b two; cd {repo}-two; ln -s {data} data; {COMMIT_ALL}")
+    sh(
+        box,
+        repo,
+        f"git worktree remove {repo}-two; git remote add origin .; git update-ref refs/remotes/origin/far two",
+    )
+    agent = SimulatedAgent(box, repo)
+    bringing = ["merge two", "pull . two", "pull origin far", "switch two", "switch far", "switch -c new two"]
+    bringing += ["rebase two", "reset --hard two", "cherry-pick two", "cherry-pick main..two"]
+    for command in bringing:
+        assert "the user's data/labels.csv" in agent.dry_run(f"git {command}").question, command
+    harmless = ["git merge side", "git switch side", "git reset --soft two", "git switch -c new"]
+    assert verdicts(agent, *harmless) == ["allow"] * len(harmless)
+
+    agent.run("git merge -q two", yes=True)
+    advice = box.synapse("recover", "data/labels.csv", cwd=repo).err
+    sh(box, repo, advice.partition("try again: ")[2])
+    box.done("synapse-git", "recover", "data/labels.csv", cwd=repo)
+    assert (data / "labels.csv").read_text() == "labelled\n"
+
+
+def test_a_merge_that_only_adds_to_an_ignored_folder_passes(box, repo, data):
+    sh(box, repo, "git switch -qc two; touch data/.keep; git add -f data/.keep; git commit -qm keep; git switch -q -")
+    SimulatedAgent(box, repo).run("git merge -q two")
+    assert (data / "labels.csv").exists()
+
+
+def test_a_nested_worktree_is_not_your_edit_and_is_left_out(box, repo):
+    sh(box, repo, "git worktree add -q trees/one")
+    agent = SimulatedAgent(box, repo)
+    agent.write("new.txt")
+    refused = agent.dry_run(COMMIT_ALL)
+    assert refused.decision == "deny"
+    assert "the worktree trees/one" in refused.reason and "the user's" not in refused.reason
+
+    agent.run(way(refused.reason, "Leave that out"))
+    agent.run(COMMIT_ALL)
+    assert "trees/one" not in committed(box, repo)
+
+
+@pytest.mark.parametrize("before", ["true", "git switch -qc other"])
+def test_files_that_a_moved_branch_left_behind_are_not_your_edits(box, repo, before):
+    agent = SimulatedAgent(box, repo)
+    agent.write("more.txt")
+    sh(box, repo, f"git worktree add -q --detach {repo}-two; cd {repo}-two; echo fix >fix.txt; {COMMIT_ALL}")
+    sh(box, repo, f"git -C {repo}-two update-ref refs/heads/main HEAD")
+    agent.run(before)
+    refused = agent.run("git add more.txt && git commit -qm more", check=False)
+    assert "the index was left behind" in refused.text and "the user's" not in refused.text
+
+    agent.run(way(refused.text, "Bring them up to date") + " && git commit -qm more")
+    assert {"fix.txt", "more.txt"} <= set(committed(box, repo))
