@@ -99,3 +99,11 @@ def test_files_that_a_moved_branch_left_behind_are_not_your_edits(box, repo, bef
 
     agent.run(way(refused.text, "Bring them up to date") + " && git commit -qm more")
     assert {"fix.txt", "more.txt"} <= set(committed(box, repo))
+
+
+def test_a_stale_index_is_refused_beforehand_where_git_runs_no_hooks(box, repo):
+    agent = SimulatedAgent(box, repo, program="gemini")
+    agent.dry_run("true")
+    sh(box, repo, f"git worktree add -q --detach {repo}-two; cd {repo}-two; echo fix >fix.txt; {COMMIT_ALL}")
+    sh(box, repo, f"git -C {repo}-two update-ref refs/heads/main HEAD")
+    assert "the index was left behind" in agent.dry_run("git commit -qam more").reason
