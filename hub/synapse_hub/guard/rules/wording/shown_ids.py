@@ -16,6 +16,7 @@ from synapse_hub.guard.rules.model.facts import (
     NamedCommit,
     Operation,
     PartialStaging,
+    PrunedWorktree,
     PushToMain,
     RemovedFolders,
     RemovedRepositories,
@@ -77,6 +78,8 @@ def _of_other(fact: Fact) -> tuple[str, ...]:
             return tuple(f"remove {path}" for path in (*roots, home) if path)
         case RemovedFolders(paths):
             return tuple(f"remove {path}" for path in paths)
+        case PrunedWorktree(recorded=recorded):
+            return (f"prune {recorded}",)
         case PartialStaging(place, paths):
             return tuple(f"restage {place.root}/{path}" for path in paths)
         case Conflict(place, paths):
