@@ -110,9 +110,11 @@ def _refresh_settings(record: Mapping[str, Any], env: Mapping[str, str]) -> None
     path = record.get("file", "")
     for harness, program in PROGRAMS.items():
         settings = configuration.Configuration(harness, path, env)
-        if settings.state()[0] != "outdated":
+        state, _ = settings.state()
+        is_due = state == "outdated" or (state == "installed" and not settings.fits_version())
+        if not is_due:
             continue
-        if "after" in record and configuration.content(harness).state(record["after"]) == "installed":
+        if "after" in record and settings.wanted.state(record["after"]) == "installed":
             continue  # we wrote what we would write today, so the difference is the user's own edit
         if _is_tracked(path, env):
             _say(f"{path} is tracked by Git and stays as it is. To update it: synapse-git agents install {harness}")

@@ -47,6 +47,13 @@ class ChildCommand(NamedTuple):
         return "-c" in self.line and all(part in script for part in parts)
 
 
+class NewerEvent(NamedTuple):
+    """A hook event that the agent knows ``since`` this version. ``checks``: what it guards, as a plural."""
+
+    since: tuple[int, ...]
+    checks: str
+
+
 def command_group(_event: str, command: str, tools: str) -> Entry:
     """Make an entry in the form that most agents read: a matcher and a list of hooks."""
     return {**matcher(tools), "hooks": [{"type": "command", "command": command, "timeout": TIMEOUT_S}]}
@@ -80,6 +87,8 @@ class AgentProgram(NamedTuple):
 
     # The events that we want, each with a pattern for its tools; '' for all.
     events: Mapping[str, str] = {}
+    # Those of `events` that are left out for an older version of the agent, which would complain about them.
+    newer_events: Mapping[str, NewerEvent] = {}
     # More tools for some events, in an entry of their own.
     second_entries: Mapping[str, str] = {}
     # After these events a hook waits in the background, to wake the agent with a comment.

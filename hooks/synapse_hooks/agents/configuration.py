@@ -5,8 +5,9 @@ from __future__ import annotations
 import glob
 import os
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
+from functools import cached_property
 from typing import Any
 
 from synapse_git.agents.own_hooks import LAUNCHER, SCRIPT_START
@@ -14,6 +15,7 @@ from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import digests, files, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
+from synapse_hooks.agents import newer_events
 from synapse_hooks.agents.json_hooks import JsonHooks
 from synapse_hooks.git import hook_files
 
@@ -23,9 +25,14 @@ RECORD = Format(version=1, max_bytes=256 << 20)
 _MODE = 0o644
 
 
-def content(harness: str) -> JsonHooks | Script:
-    """What is ours in the configuration of ``harness``."""
-    return Script(harness) if PROGRAMS[harness].script else JsonHooks(harness)
+def content(harness: str, left_out: Collection[str] = ()) -> JsonHooks | Script:
+    """What is ours in the configuration of ``harness``. ``left_out``: events that get no entry."""
+    return Script(harness) if PROGRAMS[harness].script else JsonHooks(harness, left_out)
+
+
+def fitting_content(harness: str, env: Mapping[str, str]) -> JsonHooks | Script:
+    """The `content` for the version of the agent that is on this machine. This may start its program."""
+    return content(harness, newer_events.unknown_to(PROGRAMS[harness], env))
 
 
 def launcher(env: Mapping[str, str]) -> str:
@@ -62,6 +69,7 @@ class Configuration:
 
     def __init__(self, harness: str, path: str, env: Mapping[str, str]) -> None:
         self.path = path
+        self._harness = harness
         self._content = content(harness)
         self._target = os.path.realpath(path)  # a link stays a link
         self._env = env
@@ -71,14 +79,36 @@ class Configuration:
         self.copy = ""
 
     def state(self) -> tuple[str, str]:
-        """How it stands: ``installed``, ``outdated``, ``missing`` or ``broken``, and what is amiss, in words."""
+        """How it stands: ``installed``, ``outdated``, ``missing`` or ``broken``, and what is amiss, in words.
+
+        The hooks count as installed with or without the agent's newer events, so that no program has to be started.
+        """
         try:
             found = self._understood(self._content.state, self._read() or "")
+            if found == "outdated" and self.lacks_newer_events():
+                found = "installed"
         except CheckoutError as error:
             return "broken", str(error)
         if found == "installed" and not launcher_works(self._env):
             return "outdated", f"{launcher(self._env)} is missing or of another installation"
         return found, "it is of another version" if found == "outdated" else ""
+
+    @cached_property
+    def wanted(self) -> JsonHooks | Script:
+        """What `install` puts there."""
+        return fitting_content(self._harness, self._env)
+
+    def lacks_newer_events(self) -> bool:
+        """Does it have exactly the hooks for an older version of the agent? Raises: CheckoutError."""
+        newer = PROGRAMS[self._harness].newer_events
+        return bool(newer) and self._holds(content(self._harness, newer))
+
+    def fits_version(self) -> bool:
+        """Does it have exactly the hooks for the agent's version on this machine? Raises: CheckoutError."""
+        return self._holds(self.wanted)
+
+    def _holds(self, hooks: JsonHooks | Script) -> bool:
+        return self._understood(hooks.state, self._read() or "") == "installed"
 
     @property
     def was_installed(self) -> bool:
@@ -87,7 +117,7 @@ class Configuration:
 
     def only_lacks(self) -> bool:
         """Would `install` only add entries to a file that is outdated? Raises: CheckoutError."""
-        return isinstance(self._content, JsonHooks) and self._content.only_lacks(self._read() or "")
+        return isinstance(self.wanted, JsonHooks) and self.wanted.only_lacks(self._read() or "")
 
     def install(self) -> bool:
         """Have our entries in it; was that a change?
@@ -99,14 +129,14 @@ class Configuration:
         with hook_files.alone(os.path.dirname(self._record)):
             made = RECORD.read(self._record)
             launched = install_launcher(self._env)
-            if self.state()[0] == "installed":
+            if self.state()[0] == "installed" and self.fits_version():
                 self._remember(made)
                 return launched
             text = self._read()
             before = self._without(text, made)
             # Codex trusts each entry by its text and position, the user's own too, and skips changed ones silently.
             keeps_entries = self._understood(self._content.state, text or "") == "outdated" and self.only_lacks()
-            after = self._understood(self._content.put, (text if keeps_entries else before) or "")
+            after = self._understood(self.wanted.put, (text if keeps_entries else before) or "")
             self._remember({"before": before, "after": after})
             os.makedirs(os.path.dirname(self._target), exist_ok=True)
             self._write(text, after)

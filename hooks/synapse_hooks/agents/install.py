@@ -19,17 +19,17 @@ from synapse_hooks.agents import agent_settings
 from synapse_hooks.agents.configuration import (
     RECORD,
     Configuration,
-    content,
+    fitting_content,
     folder,
     install_launcher,
     launcher,
     launcher_works,
     records,
 )
-from synapse_hooks.agents.json_hooks import JsonHooks
 
 CHECKOUT, PROJECT, USER = "checkout", "project", "user"
 
+_PLUGIN_HOOKS = "hooks/hooks.json"
 _THERE = ("installed", "outdated")
 _KNOWN = ("ls-files", "check-ignore")  # tell of files that Git tracks or passes over already
 _EXCLUDED = "# synapse-git agents install\n/{}\n"
@@ -170,7 +170,7 @@ def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mappin
     path = _file(name, scope, here, env)
     about = {"name": name, "scope": scope, "file": path}
     if verb == "print":
-        return about | {"text": content(name).text()}
+        return about | {"text": fitting_content(name, env).text()}
     configuration = Configuration(name, path, env)
     if verb == "uninstall":
         changed = configuration.uninstall()
@@ -270,6 +270,11 @@ description: How to work in a Git checkout that other agents and people use at t
 """
 
 
+def plugin_hooks(env: Mapping[str, str]) -> str:
+    """The path of the file that lists the plugin's hooks."""
+    return f"{folder(env)}/claude-plugin/{_PLUGIN_HOOKS}"
+
+
 def plugin_path(env: Mapping[str, str]) -> str:
     """Bring a plugin for Claude Code with our hooks up to date; its folder. Raises: OSError, CheckoutError.
 
@@ -288,7 +293,7 @@ def plugin_path(env: Mapping[str, str]) -> str:
     contents = {
         ".claude-plugin/plugin.json": json.dumps(plugin, indent=2) + "\n",
         ".claude-plugin/marketplace.json": json.dumps(marketplace, indent=2) + "\n",
-        "hooks/hooks.json": JsonHooks(claude.PROGRAM.name).text(),
+        _PLUGIN_HOOKS: fitting_content(claude.PROGRAM.name, env).text(),
         "skills/working-beside-others/SKILL.md": _SKILL,
     }
     for name, text in contents.items():

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -26,14 +26,16 @@ _BLANK = re.compile(r"\s*")
 
 class JsonHooks:
     """What ``harness`` wants in its configuration. Every method takes the text of one and raises CheckoutError for
-    one that cannot be understood.
+    one that cannot be understood. ``left_out``: events that get no entry.
     """
 
-    def __init__(self, harness: str) -> None:
+    def __init__(self, harness: str, left_out: Collection[str] = ()) -> None:
         self._harness = harness
         self._root_members = PROGRAMS[harness].root
         self._stamps = PROGRAMS[harness].stamps
         self._wanted = hook_commands.entries(PROGRAMS[harness])
+        for event in left_out:
+            del self._wanted[event]
 
     def text(self) -> str:
         """A configuration that says nothing else."""

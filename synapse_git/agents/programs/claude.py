@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import sys
 
-from synapse_git.agents.agent_program import BYTE_ORDER_MARK, AgentProgram, ChildCommand, Settings
+from synapse_git.agents.agent_program import BYTE_ORDER_MARK, AgentProgram, ChildCommand, NewerEvent, Settings
 
+SKILL_EVENT = "PreSkillShellCommand"
 _TOOLS = "Edit|MultiEdit|Write|NotebookEdit|Bash|Monitor|PowerShell|ExitWorktree|mcp__.*"
 _MANAGED = "/Library/Application Support/ClaudeCode" if sys.platform == "darwin" else "/etc/claude-code"
 
@@ -42,7 +43,9 @@ PROGRAM = AgentProgram(
         "SubagentStop": "",
         "StopFailure": "",
         "Notification": "",
+        SKILL_EVENT: "",
     },
+    newer_events={SKILL_EVENT: NewerEvent((2, 1, 332), "the commands in skills")},
     waits_after=("Stop", "StopFailure"),
     takes_plugin=True,
     tolerates=(BYTE_ORDER_MARK,),

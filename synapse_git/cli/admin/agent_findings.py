@@ -7,14 +7,15 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from synapse_git.agents import unchecked_calls
+from synapse_git.agents import unchecked_calls, unknown_triggers
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.common.agent_setup import title
 from synapse_git.repo import setup_scope
+from synapse_hooks.agents import newer_events
 from synapse_hooks.agents.configuration import Configuration
-from synapse_hooks.agents.install import CHECKOUT, USER, act, is_present, plugin_path
+from synapse_hooks.agents.install import CHECKOUT, USER, act, is_present, plugin_hooks, plugin_path
 from synapse_hooks.git import hook_config
 
 # What `agents status` reports of one agent in one scope.
@@ -34,6 +35,17 @@ def find(root: str, env: Mapping[str, str]) -> Iterator[Finding]:
         if not existing and (finding := _without_hooks(name, own, directory, env)):
             yield finding
     yield from _unreadable_senders(env)
+    yield from _unknown_trigger(env)
+
+
+def _unknown_trigger(env: Mapping[str, str]) -> Iterator[Finding]:
+    if recorded := unknown_triggers.recent(env):
+        name, trigger = recorded
+        yield Finding(
+            None,
+            f"{title(name)} began a turn with the unknown trigger {texts.said(trigger)}, so its prompt allowed nothing",
+            "if you typed that prompt, upgrade synapse-git. Until then, approve calls with: synapse-git allow",
+        )
 
 
 def _unreadable_senders(env: Mapping[str, str]) -> Iterator[Finding]:
@@ -52,6 +64,7 @@ def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterato
     name = status["name"]
     if status["state"] == "installed":
         yield Finding(True, f"{title(name)}: hooks installed ({status['file']})")
+        yield from _of_newer_events(status, directory, env)
         if PROGRAMS[name].disables_git_hooks and not hook_config.git_reads_hooks(env):
             what = f"{title(name)} disables Git hooks: commits are checked, but not merges, cherry-picks or rebases"
             yield Finding(None, what, "install Git 2.54 or newer, which runs them there as well")
@@ -64,6 +77,30 @@ def _of_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iterato
             yield Finding(False, what, "synapse-git agents plugin-path", partial(plugin_path, env))
         else:
             yield Finding(False, what, _install_command(status), _installer(status, directory, env))
+
+
+def _of_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Finding]:
+    """Report each hook that is missing, or that this version of the agent does not know."""
+    name = status["name"]
+    repair: Callable[[], object]
+    if status["plugin"]:
+        hooks = Configuration(name, plugin_hooks(env), env)
+        command, repair = "synapse-git agents plugin-path", partial(plugin_path, env)
+    else:
+        hooks = Configuration(name, status["file"], env)
+        command, repair = _install_command(status), _installer(status, directory, env)
+    for event, newer in PROGRAMS[name].newer_events.items():
+        is_missing, is_too_old = hooks.lacks_newer_events(), event in newer_events.unknown_to(PROGRAMS[name], env)
+        version = ".".join(map(str, newer.since))
+        unchecked = f"{title(name)}: {newer.checks} are not checked, since the hook {event} is missing"
+        if is_missing and is_too_old:
+            fix = f"update {title(name)} to {version} or later, then: {command}"
+            yield Finding(None, unchecked, fix, gap=f"{newer.checks} are not checked")
+        elif is_missing:
+            yield Finding(False, f"{unchecked} from {hooks.path}", command, repair)
+        elif is_too_old:
+            what = f"{title(name)} is older than {version}, and complains about the hook {event} in {hooks.path}"
+            yield Finding(False, what, command, repair)
 
 
 def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: Mapping[str, str]) -> Finding | None:
