@@ -203,6 +203,8 @@ def agents(session: nox.Session) -> None:
     apart = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     look = ["python", "-m", "tests.real_agents", str(programs), *session.posargs]
     session.run(*apart, "sh", "-c", 'ip link set lo up && "$@"', "sh", *look, external=True)
+    if not session.posargs or "claude" in session.posargs:
+        session.run("python", "-m", "tests.real_agents.claude_events")
 
 
 @nox.session
