@@ -64,6 +64,8 @@ class Actor(NamedTuple):
     run_name: str = ""
     # Of an unattended session: a digest of its first prompt.
     request: str = ""
+    # The session ids of its teammates that have processes of their own. They count as its subagents.
+    teammates: Sequence[str] = ()
 
     @property
     def key(self) -> str:

@@ -119,6 +119,16 @@ class Server(OwnProcess):
         self._child = _Child([sys.executable, "-S", "-X", "app-server", script], cwd, box.env)
 
 
+class Teammate(OwnProcess):
+    """A process whose command line names the session of its lead, as Claude Code starts one in a pane."""
+
+    def __init__(self, box: Box, program: str, cwd: Path, lead: str) -> None:
+        InstalledHooks.__init__(self, box, program, cwd)
+        script = Path(__file__).with_name("agent_process.py")
+        serve = f"import runpy; runpy.run_path({str(script)!r})['main']()"
+        self._child = _Child([sys.executable, "-S", "-c", serve, "--parent-session-id", lead], cwd, box.env)
+
+
 class _Below(InstalledHooks):
     has_own_process = True
 

@@ -48,10 +48,9 @@ def read(store: Store) -> list[TurnEnd]:
 
 
 def begin(store: Store, agent: str) -> None:
-    """The agent's last recorded turn has just begun. Its prompt answers the turns that had ended."""
+    """The agent's last recorded turn has just begun."""
     with store.transaction():
         if turn := turns.newest(store, agent):
-            answer(store, agent, turn.session, turn.root)
             _put(store, TurnEnd(FORMAT, agent, turn.number, turn.session, turn.root))
 
 

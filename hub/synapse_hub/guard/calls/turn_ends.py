@@ -18,11 +18,14 @@ from synapse_hub.guard.calls.records import transcripts
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, TaskKind
+from synapse_hub.guard.sessions import teammates
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.agent_turns import AgentTurns
 from synapse_hub.guard.work.succession import Succession
 
 _MAX_AGENTS = 1000
+# While one of these runs in the background, the session's turn goes on.
+_PART_OF_TURN = frozenset({TaskKind.SUBAGENT, TaskKind.WORKFLOW})
 
 
 class _Activity(NamedTuple):
@@ -68,7 +71,8 @@ class TurnEnds:
         event, agent = run.event, run.agent
         self._close_turn(run)
         self._working.pop(agent, None)
-        if not event.subagent and (event.error or TaskKind.SUBAGENT not in _kinds(event.left_running or ())):
+        goes_on = not event.error and not _PART_OF_TURN.isdisjoint(_kinds(event.left_running or ()))
+        if not event.subagent and not goes_on:
             self._turns.answered(agent, event, run.home)
         if event.left_running is not None:  # no hook reports the end of a subagent that the person has stopped
             subagents = self._sessions.subagents_of(agent)
@@ -100,7 +104,7 @@ class TurnEnds:
         if agent == top(agent):
             self._turns.stopped(agent, home, if_begun_before=at, error=error)
             self._finish(self._in_foreground(agent), home)
-        elif TaskKind.TEAMMATE in _kinds(self._background.get(top(agent), ())):
+        elif self._may_be_teammate(agent):
             self._set_subagent_state(agent, working=False)
         else:
             self._finish([agent], home)
@@ -118,6 +122,12 @@ class TurnEnds:
                 agent_tasks.forget(self._sessions.env, agent)
         self._working.pop(session, None)
         self._background.pop(session, None)
+
+    def finish_exited_teammates(self) -> None:
+        """Give a lead the work of each teammate whose own process has gone without a last hook."""
+        for actor in self._sessions.known():
+            if teammates.has_own_process(self._sessions, actor.name) and actor.is_over():
+                self._finish([actor.name], None)
 
     def tend(self) -> None:
         """Periodic: notice the interrupts that no hook reports.
@@ -150,8 +160,14 @@ class TurnEnds:
         tasks, subagents = self._background.get(session, ()), self._sessions.subagents_of(session)
         return [name for name in subagents if not self._logs_no_interrupt(name) and not self._may_be_among(name, tasks)]
 
+    def _may_be_teammate(self, subagent: str) -> bool:
+        has_team = TaskKind.TEAMMATE in _kinds(self._background.get(top(subagent), ()))
+        return has_team or teammates.has_own_process(self._sessions, subagent)
+
     def _may_be_among(self, subagent: str, tasks: Sequence[BackgroundTask]) -> bool:
         """Only the session's own subagents are listed by their ids: not teammates, nor the subagents of a task."""
+        if teammates.has_own_process(self._sessions, subagent):
+            return True
         kinds, activity = _kinds(tasks) - {TaskKind.COMMAND}, self._working.get(subagent)
         if kinds != {TaskKind.SUBAGENT} or not activity:
             return bool(kinds)

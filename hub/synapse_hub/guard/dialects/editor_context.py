@@ -1,4 +1,4 @@
-"""Separate the person's words from what an editor adds to a prompt, such as the open file or the selection."""
+"""Separate the person's words from what an editor or an app adds to a prompt, such as the open file or web page."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 
 _CLAUDE_BLOCKS = re.compile(r"^(?:<(ide_\w+)>.*?</\1>\s*)+", re.DOTALL | re.MULTILINE)
 # The last such heading counts, since the selection may contain one too.
-_CODEX_PREAMBLE = re.compile(r"\A\s*# .*\n## My request(?: for Codex)?:\s*", re.DOTALL)
+_CODEX_PREAMBLE = re.compile(r"\A\s*(?:# |<[\w-]+-context\b).*\n## My request(?: for Codex)?:\s*", re.DOTALL)
 
 
 def strip(prompt: str) -> str:

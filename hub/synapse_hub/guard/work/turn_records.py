@@ -2,6 +2,7 @@
 
 The repository in which the session stands records the turn at its prompt, and any other one after
 the first write there. All records have the prompt's time, which identifies the turn across them.
+A schedule's tick is recorded only after a write, wherever that is.
 A history that fails is skipped, since it must not keep a call from being checked.
 """
 
@@ -37,6 +38,8 @@ class TurnPrompt(NamedTuple):
 
     text: str = ""
     is_undo: bool = False
+    # A schedule has sent it, so the person has not seen how the earlier turns ended.
+    is_tick: bool = False
 
 
 class TurnRecords:
@@ -49,14 +52,27 @@ class TurnRecords:
         self._lock = threading.Lock()
         # By agent. A prompt goes to disk only where a repository's setting allows that.
         self._prompts: dict[str, TurnPrompt] = {}
+        # By agent, during a tick: the turn that is the last one again if the tick changes nothing.
+        self._before_tick: dict[str, tuple[AgentTask, TurnPrompt]] = {}
 
     def begin(self, agent: str, session: str, start: float, prompt: TurnPrompt, home: Checkout | None) -> None:
         """Record a turn in ``home``, and keep its prompt for other repositories."""
+        self._before_tick.pop(agent, None)
         self._prompts[agent] = prompt._replace(text=agent_tasks.summary(prompt.text))
         trim(self._prompts, _MAX_SESSIONS)
         if home:
             with suppress(CheckoutError):
                 self._record(self._histories.of(home).store, agent, session, start, home)
+
+    def begin_tick(self, agent: str, start: float, prompt: TurnPrompt) -> None:
+        """Start a turn that no repository records before it has written there."""
+        self.follow_writes(agent, with_commits=True)  # a background job may have written since the last turn
+        task = self._task(agent)
+        before = task, self._prompts.get(agent, TurnPrompt())
+        agent_tasks.put(self._env, agent, task.with_new_turn(start)._replace(taken_by=task.taken_by))
+        self.begin(agent, "", start, prompt, None)
+        self._before_tick[agent] = before
+        trim(self._before_tick, _MAX_SESSIONS)
 
     def follow_writes(self, agent: str, *, with_commits: bool = False) -> None:
         """Record the agent's last turn in each further repository in which it has written."""
@@ -83,6 +99,12 @@ class TurnRecords:
         """End the turn wherever it is recorded. Outside of ``home``, the answer goes where the prompt went."""
         self.follow_writes(agent, with_commits=True)
         task = self._task(agent)
+        before_tick = self._before_tick.pop(agent, None)
+        if before_tick and not task.histories:
+            earlier, self._prompts[agent] = before_tick
+            task = task._replace(turn_start=earlier.turn_start, histories=earlier.histories, goal=earlier.goal)
+            agent_tasks.put(self._env, agent, task)
+            return
         home_name = ""
         if home:
             with suppress(CheckoutError):
@@ -116,7 +138,7 @@ class TurnRecords:
         return agent_tasks.of(self._env, agent) or AgentTask()
 
     def _record(self, store: Store, agent: str, session: str, start: float, here: Checkout) -> None:
-        prompt, is_undo = self._prompts.get(agent, TurnPrompt())
+        prompt, is_undo, is_tick = self._prompts.get(agent, TurnPrompt())
         if not guard_settings.read(here).policy.show_task:
             prompt = ""
             turns.forget_prompts(store, agent)
@@ -124,6 +146,8 @@ class TurnRecords:
         root = os.fsencode(os.path.realpath(here.outer.root))
         task = self._add_history(agent, os.path.basename(store.folder))
         turns.record(store, agent, start, prompt=prompt, session=session, root=root, is_undo=is_undo)
+        if not is_tick:
+            turn_ends.answer(store, agent, session, root)
         turn_ends.begin(store, agent)
         if len(task.histories) > 1:
             self._in_each(task.histories, lambda other: turns.link(other, agent, task.histories))

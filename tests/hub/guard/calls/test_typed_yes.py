@@ -85,13 +85,28 @@ def test_a_word_that_was_typed_ahead_allows_nothing_and_says_so(chat):
     assert chat.run(RESET)
 
 
-@pytest.mark.parametrize(("text", "trigger"), [("yes", "user"), ("allow", "queue")])
-def test_only_the_next_prompt_answers_and_only_with_a_persons_word(chat, text, trigger):
+def test_only_the_persons_next_prompt_answers_and_only_with_the_word(chat):
     chat.run(RESET)
-    chat.read_and_answer(text, trigger=trigger)
+    chat.read_and_answer("yes")
     assert RESET not in chat.stop()
     chat.prompt("allow")
     assert chat.run(RESET)
+
+
+@pytest.mark.parametrize("trigger", ["queue", "automation_heartbeat_scheduled"])
+def test_a_prompt_that_no_person_sent_neither_answers_a_question_nor_ends_it(box, chat, trigger):
+    chat.run(RESET)
+    chat.read_and_answer(trigger=trigger)
+    assert [call.allowed for call in pending_calls.stored(box.env)] == [False]
+    assert RESET in chat.read_and_answer(trigger="composer")
+    assert chat.run(RESET) == ""
+
+
+def test_an_unknown_trigger_allows_nothing_and_doctor_names_it(box, chat):
+    chat.run(RESET)
+    chat.read_and_answer(trigger="voice")
+    assert chat.run(RESET)
+    assert "Codex began a turn with the unknown trigger voice" in box.synapse("doctor").text
 
 
 @pytest.mark.parametrize("path", ["src/a.py", "src/b.py"])

@@ -10,6 +10,7 @@ import pytest
 
 from synapse_hub.guard.calls import unchecked
 from synapse_hub.guard.dialects import dialect_of
+from synapse_hub.guard.dialects.origins import Trigger
 
 RECORDED = [*map(json.loads, Path(__file__).with_name("recorded.jsonl").read_text().splitlines())]
 
@@ -21,6 +22,7 @@ def test_what_an_agent_sends_is_understood(one: dict[str, Any]) -> None:
     found = dialect_of(harness, one["says"]).read(one["says"], event)._asdict()
     declined = found["harness"] == "claude" and found["moment"] in ("before", "end")
     assert (found.pop("ran_s") == 0) == declined
+    assert found.pop("trigger") == Trigger()  # none of these is a prompt
     assert found.pop("directory") == one["says"]["cwd"]
     assert {name: list(value) if name == "edits" else value for name, value in found.items() if value} == one["means"]
 

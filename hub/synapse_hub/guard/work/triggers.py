@@ -1,0 +1,43 @@
+"""Recognise a schedule's tick where the agent's program does not mark it, and note origins that we do not know."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from hashlib import sha256
+
+from synapse_git.agents import agent_tasks, unknown_triggers
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.dialects.origins import Origin, Trigger
+
+# Claude Code lists only the start of a long scheduled prompt.
+_COMPARED_CHARACTERS = 400
+_MAX_SCHEDULES = 100
+
+
+def note_schedules(env: Mapping[str, str], agent: str, prompts: Sequence[str] | None) -> None:
+    """Store which prompts the agent's timers will send. ``prompts``: None if the hook does not say."""
+    task = agent_tasks.of(env, agent)
+    if task is None or prompts is None:
+        return
+    schedules = tuple(map(digest, prompts[:_MAX_SCHEDULES]))
+    if schedules != task.schedules:
+        agent_tasks.put(env, agent, task._replace(schedules=schedules))
+
+
+def of_prompt(env: Mapping[str, str], agent: str, event: AgentEvent) -> Trigger:
+    """Tell who has sent a prompt. If its program does not say, the text of one of the agent's schedules is a tick."""
+    trigger = event.trigger
+    if trigger.name:
+        if trigger.origin is Origin.UNKNOWN:
+            unknown_triggers.record(env, event.harness, trigger.name)
+        return trigger
+    task = agent_tasks.of(env, agent)
+    if task and digest(event.prompt) in task.schedules:
+        return Trigger(Origin.SCHEDULE)
+    return trigger
+
+
+def digest(prompt: str) -> str:
+    """Identify a prompt by its start. Unlike the text, this is stored even if prompts may not be kept."""
+    start = prompt.strip()[:_COMPARED_CHARACTERS]
+    return sha256(start.encode(errors="replace")).hexdigest()[:16]
