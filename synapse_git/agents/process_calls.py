@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.agents import agent_names, running_calls
+from synapse_git.agents import running_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import processes
 from synapse_git.base.versioned_files import NewerFormat
@@ -37,7 +37,8 @@ def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
         calls = [call for call in running_calls.of(env, agent) if call.agent == agent]
     if not calls:
         return None
-    agent_pid = _pid_of(env, agent)
+    agent_pid = _program_above(calls, pid)
+    calls = [call for call in calls if call.agent_pid == agent_pid]
     pids, is_below = running_calls.ancestry(pid, agent_pid)
     lineage = _lineage(pids)
     agent_began = processes.started_at(agent_pid) if agent_pid else None
@@ -57,13 +58,15 @@ def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
     return None
 
 
-def _pid_of(env: Mapping[str, str], agent: str) -> int:
-    """The process of the agent's program; 0 if it is unknown."""
-    name = agent.partition(agent_names.SUBAGENT)[0]
-    for session in agent_names.sessions(env):
-        if session.name == name:
-            return max(session.pid, 0)
-    return 0
+def _program_above(calls: Sequence[RunningCall], pid: int) -> int:
+    """The PID of the agent's program. Under a chosen name, several programs may have calls."""
+    programs = list(dict.fromkeys(call.agent_pid for call in reversed(calls)))
+    if len(programs) > 1:
+        for program in programs:
+            _, is_below = running_calls.ancestry(pid, program)
+            if is_below:
+                return program
+    return programs[0]
 
 
 def _lineage(pids: Sequence[int]) -> list[_Ancestor]:
