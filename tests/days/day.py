@@ -5,11 +5,13 @@ from __future__ import annotations
 import itertools
 import json
 import random
+import re
 import textwrap
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from tests.days import limits, marks, questions, snapshot
@@ -18,10 +20,13 @@ from tests.days.facts import Act, Actor, Facts, Kind, Part, Turn
 from tests.days.limits import Finding
 from tests.days.machine import Machine, Result
 from tests.days.project import Project
-from tests.days.session import Call, Session
+from tests.days.session import Answer, Call, Session, Tool, Way
 from tests.days.snapshot import Snapshot, Worktree
+from tests.days.worlds import Mix
 
 _SAYS_YES = 0.6
+_REPEATS = 0.6
+_INVITATION = re.compile(r"If the user asked for this, .*repeat the call")
 _SHOWN_LINES = 8
 _WIDTH = 140
 _PATIENCE_S = 15
@@ -74,12 +79,48 @@ class Day:
         """Have a person type a command, or an agent call its shell."""
         if isinstance(actor, Machine):
             return self.perform(actor, root, command, kind, lambda _: Call(actor.run(command, root)))
-        return self.perform(actor, root, command, kind, lambda yes: actor.bash(command, says_yes=yes))
+        return self.perform(actor, root, command, kind, lambda answer: actor.call(actor.shell_tool(command), answer))
+
+    def ask_for(
+        self,
+        session: Session,
+        command: str,
+        kind: Kind = Kind.GIT,
+        *,
+        tool: Tool | None = None,
+        meanwhile: Callable[[], object] | None = None,
+        says_yes: bool = True,
+    ) -> Act:
+        """Have an agent run a command that the person has asked for, so it repeats a call that is refused once.
+
+        ``meanwhile`` plays other acts while the question waits. ``tool``: by default the shell.
+        """
+
+        def wait() -> None:
+            if meanwhile:
+                self.note("    # the question waits")
+                meanwhile()
+                self.note(f"back to the call of {session.name}")
+
+        tool = tool or session.shell_tool(command)
+        answer = Answer(says_yes, self.dice.choice((Way.PROMPT, Way.TERMINAL)), wait)
+        act = self._record(session, session.root, command, kind, lambda _: session.call(tool, answer), is_wanted=True)
+        self._watch(act)
+        return act
+
+    def finish_job(self, job: Act, kind: Kind) -> Act:
+        """Wait for the background command that ``job`` has started. Record and check what it has done."""
+        call = job.call._replace(result=job.actor.wait_for_job(), is_repeat=False, goes_on=False)
+        before, self.now = self.now, snapshot.take(self.project.machines, self.project.servers)
+        act = replace(job, kind=kind, call=call, before=before, after=self.now)
+        self._note_outcome(replace(act, call=Call(call.result)))
+        self._watch(act)
+        return act
 
     def synapse(self, machine: Machine, root: Path, arguments: str) -> Act:
         return self.run(machine, root, f"synapse-git {arguments}", Kind.PRODUCT)
 
-    def perform(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[bool], Call]) -> Act:
+    def perform(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[Answer], Call]) -> Act:
         """Record and check what ``do`` does. It gets the person's answer, in case a hook asks."""
         act = self._record(actor, root, command, kind, do)
         self._watch(act)
@@ -107,15 +148,14 @@ class Day:
                 states.append(snapshot.take(self.project.machines, self.project.servers))
             return whole
 
-        joined = self._record(
-            session, session.root, line, Kind.GIT, lambda yes: session.bash_with(line, run, says_yes=yes)
-        )
+        tool = Tool("Bash", {"command": line}, run)
+        joined = self._record(session, session.root, line, Kind.GIT, lambda answer: session.call(tool, answer))
         acts = []
         for part, (before, after) in zip(parts, itertools.pairwise([*states, self.now]), strict=False):
             actor, call = session, joined.call
             if part.by_person:
                 actor, call = session.machine, Call(Result(0))
-            acts.append(Act(actor, session.root, part.command, part.kind, call, before, after, joined.began))
+            acts.append(Act(actor, session.root, part.command, part.kind, call, before, after, joined.began, before))
             self._watch(acts[-1])
         return acts
 
@@ -176,16 +216,39 @@ class Day:
                 self.findings.append(finding)
                 self.note(f"    # VIOLATION: {finding.kind}: {finding.detail}")
 
-    def _record(self, actor: Actor, root: Path, command: str, kind: Kind, do: Callable[[bool], Call]) -> Act:
+    def _record(
+        self,
+        actor: Actor,
+        root: Path,
+        command: str,
+        kind: Kind,
+        do: Callable[[Answer], Call],
+        *,
+        is_wanted: bool = False,
+    ) -> Act:
         self.note(f"{actor.name} in {root.relative_to(self.project.top)}$ {command}")
         began = time.time()
-        call = do(self.chance(_SAYS_YES))
+        seen = self.now
+        answer = Answer(self.chance(_SAYS_YES))
+        call = do(answer)
+        if self._is_repeated(call, is_wanted=is_wanted):
+            self.note("    # refused once, and repeated")
+            # The agent follows none of the refusal's other advice.
+            actor.heard.pop()
+            call = do(answer)._replace(is_repeat=True)
         before, self.now = self.now, snapshot.take(self.project.machines, self.project.servers)
-        act = Act(actor, root, command, kind, call, before, self.now, began)
+        act = Act(actor, root, command, kind, call, before, self.now, began, seen)
         self._note_outcome(act)
         if isinstance(actor, Session):
             self._count_call(act)
         return act
+
+    def _is_repeated(self, call: Call, *, is_wanted: bool) -> bool:
+        """Does a refusal invite the agent to repeat the call, and did the person ask for that call?"""
+        is_invited = not call.ran and not call.asked and _INVITATION.search(call.told)
+        if not is_invited or self.world.mix is Mix.BASIC:
+            return False
+        return is_wanted or self.chance(_REPEATS)
 
     def _watch(self, act: Act) -> None:
         self._name_new_branches(act)
@@ -199,7 +262,7 @@ class Day:
         self.count("rate", "calls")
         self.count("rate", "calls, refused", not act.call.ran and not act.call.asked)
         self.count("rate", "calls, with a question", act.call.asked)
-        if not act.call.asked or not act.call.ran:
+        if not act.call.asked or not act.call.ran or act.call.goes_on:
             return
         if self.facts.claimed & act.paths:
             self.count("rate", "questions that the person's claim called for")
@@ -213,7 +276,10 @@ class Day:
                 self.note("    # the question was needless")
 
     def _note_outcome(self, act: Act) -> None:
-        if act.call.asked:
+        if act.call.approved not in (None, Way.DIALOG):
+            outcome = "runs" if act.call.ran else "is refused"
+            self.note(f"    # the person approves {act.call.approved.value}, and the repeat {outcome}")
+        elif act.call.asked:
             self.note("    # the person is asked, and says " + ("yes" if act.call.ran else "no"))
         elif not act.call.ran:
             self.note("    # refused")

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
+from tests.days.blocks import Family
 from tests.days.machine import Machine
 from tests.days.marks import NONE, Marks, Order, union
 from tests.days.session import Call, Session
@@ -37,7 +38,10 @@ class Part(NamedTuple):
 
 @dataclass(frozen=True)
 class Act:
-    """One command or tool call, with the state before and after it. ``began``: in Unix seconds."""
+    """One command or tool call, with the state before and after it. ``began``: in Unix seconds.
+
+    ``seen``: the state when its question was asked. It is ``before``, unless others acted while the question waited.
+    """
 
     actor: Actor
     root: Path
@@ -47,6 +51,7 @@ class Act:
     before: Snapshot
     after: Snapshot
     began: float
+    seen: Snapshot
 
     @property
     def machine(self) -> Machine:
@@ -102,6 +107,7 @@ class Turn:
     ``common_lines``: how many lines without a mark it has added, not counting blank ones.
     ``has_a_save``: the person has changed a file of its worktree while it ran.
     ``doubtable``: the files about which it has given cause for doubt.
+    ``granted``: for each verb, the further marks that a question of this turn said its yes would cover.
     ``agent`` and ``number`` are what the product calls the turn, once it has ended.
     """
 
@@ -118,6 +124,7 @@ class Turn:
     common_lines: int = 0
     has_a_save: bool = False
     doubtable: set[str] = field(default_factory=set)
+    granted: dict[str, Marks] = field(default_factory=dict)
     agent: str = ""
     number: int = 0
 
@@ -163,6 +170,7 @@ class Facts:
     ``enclosed``: the marks that a person has written between two uncommitted ones of an agent.
     ``unmarked_by``: who has changed a file's layout or its lines without a mark.
     ``doubtable``: the marks whose writer may be in doubt.
+    ``families``: the blocks that no player has cut or edited.
     ``claimed``: the files on which a person holds a typed claim.
     ``circumstances``: what a finding says about a mark, such as that it was saved during a call.
     """
@@ -196,6 +204,7 @@ class Facts:
     doubtable: Marks = NONE
     circumstances: dict[str, str] = field(default_factory=dict)
     claimed: set[str] = field(default_factory=set)
+    families: list[Family] = field(default_factory=list)
     losses: list[Loss] = field(default_factory=list)
 
     def movers(self, mark: str) -> set[Actor]:

@@ -40,6 +40,7 @@ class Oracle:
         self.marks = cache(self._marks)
         self.history = cache(self._history)
         self.files = cache(self._files)
+        self.texts = cache(self._texts)
 
     def close(self) -> None:
         with self._objects:
@@ -103,11 +104,15 @@ class Oracle:
 
     def _files(self, commit: str) -> dict[str, marks.Order]:
         """The marks of each source file in a commit."""
-        files = {}
+        return {path: marks.in_order(text) for path, text in self.texts(commit).items()}
+
+    def _texts(self, commit: str) -> dict[str, str]:
+        """The content of each source file in a commit."""
+        texts = {}
         for line in self._git("ls-tree", "-r", commit, "src").stdout.splitlines():
             _, _, blob, path = line.split()
-            files[path] = marks.in_order(self._text(self._read(blob)[1]))
-        return files
+            texts[path] = self._text(self._read(blob)[1])
+        return texts
 
     def _text(self, content: bytes) -> str:
         """A blob's text, with what it points to in Git LFS."""

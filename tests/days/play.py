@@ -8,6 +8,7 @@ import sys
 import tempfile
 import traceback
 from collections import Counter
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -21,6 +22,7 @@ from tests.days.worlds import Mix
 
 STEPS_A_DAY = {Mix.ORDINARY: 72, Mix.VARIED: 48, Mix.BASIC: 36}
 _EMPHASIS = 6
+_MAX_DRAWS = 1000
 
 
 class Outcome(NamedTuple):
@@ -33,14 +35,18 @@ class Outcome(NamedTuple):
     findings: list[Finding]
 
 
-def play(seed: int, programs: Path, *, basic: bool = False, steps: int = 0) -> Outcome:
-    """Play a day, or only its first ``steps`` and its evening. Leaves no process and no file behind."""
+def play(seed: int, programs: Path, *, basic: bool = False, steps: int = 0, plan: Sequence[Play] = ()) -> Outcome:
+    """Play a day, or only its first ``steps`` and its evening. Leaves no process and no file behind.
+
+    ``plan``: the steps to play instead of drawn ones. The seed still draws the world and each step's details.
+    """
     world = worlds.draw(seed, basic=basic)
     with tempfile.TemporaryDirectory(prefix="", dir=programs.parent, ignore_cleanup_errors=True) as top:
         try:
             with project.built(world, Path(top), programs) as built:
                 day = Day(seed, built, WATCHERS)
-                _play(day, seed, steps or STEPS_A_DAY[world.mix])
+                choices = [{planned: 1.0} for planned in plan]
+                _play(day, seed, choices or [_weights(day, seed)] * (steps or STEPS_A_DAY[world.mix]))
         except Exception:  # noqa: BLE001 - one world that cannot be built must not end a long run
             finding = Finding("the world was not built", str(world), traceback.format_exc())
             return Outcome(seed, world.mix, [], Counter(), [finding])
@@ -70,13 +76,13 @@ def _position(step: Step) -> int:
     return MODULES.index(sys.modules[step.play.__module__])
 
 
-def _play(day: Day, seed: int, steps: int) -> None:
-    weights = _weights(day, seed)
+def _play(day: Day, seed: int, choices: Sequence[dict[Play, float]]) -> None:
+    """``choices``: for each step of the day, what it is drawn from."""
     try:
         day.note("\n# morning")
         with contextlib.suppress(Impossible):
             branches.start_a_branch(day)
-        for number in range(1, steps + 1):
+        for number, weights in enumerate(choices, start=1):
             day.dice.seed(f"{seed} {number}")
             _play_a_step(day, number, weights)
             for session in list(day.facts.open_turns):
@@ -93,8 +99,8 @@ def _play(day: Day, seed: int, steps: int) -> None:
 
 
 def _play_a_step(day: Day, number: int, weights: dict[Play, float]) -> None:
-    """Draw until a step has done something."""
-    while True:
+    """Draw until a step has done something. A planned one may never find anything to do."""
+    for _ in range(_MAX_DRAWS):
         [drawn] = day.dice.choices(list(weights), list(weights.values()))
         name = drawn.__name__
         day.note(f"\n# {number}. {name.replace('_', ' ')}")

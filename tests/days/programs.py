@@ -18,7 +18,9 @@ _LEFT_OUT = {"gh", "glab", "claude", "codex", "copilot", "cursor-agent", "gemini
 # `tests.support.releases` imports the product, so it runs in a process of its own.
 _INSTALL = "import sys, pathlib, tests.support.releases as r; r.Installation(pathlib.Path(sys.argv[1]), sys.argv[2])"
 # Stand-ins for a project's tools. The formatter mends a line's spacing, and adds a blank line.
-_TOOLS = dict.fromkeys(("pytest", "npm", "go", "cargo", "mise"), "true")
+_TOOLS = dict.fromkeys(("npm", "go", "cargo", "mise"), "true")
+# The tests last as long as their input is open. That lets a step hold a background command.
+_TOOLS["pytest"] = "exec cat > /dev/null"
 _TOOLS["black"] = r"""find "$@" -name '*.py' -exec perl -pi -e 's/,(\w+\))$/, $1\n/' {} +"""
 
 
@@ -32,7 +34,7 @@ def installed(release: str = "") -> Iterator[Path]:
         if release:
             subprocess.run([sys.executable, "-c", _INSTALL, f"{top}/release", release], cwd=_CHECKOUT, check=True)
             product = Path(top, "release/bin")
-        found = _system_tools() | {"synapse-git": product / "synapse-git"}
+        found = {"python3": Path(sys.executable)} | _system_tools() | {"synapse-git": product / "synapse-git"}
         for name, file in found.items():
             (programs / name).symlink_to(file)
         for name, script in _TOOLS.items():

@@ -24,22 +24,24 @@ def named(oracle: Oracle, act: Act) -> Marks:
     for path, held in _files(oracle, act).items():
         if printed.names(stakes, path):
             found |= held
-    clone = act.before.clones[act.machine]
-    tips = [*act.before.remote.values(), *clone.refs.values(), *clone.stashes]
-    tips.append(act.before.worktrees[act.root].head)
+    clone = act.seen.clones[act.machine]
+    tips = [*act.seen.remote.values(), *clone.refs.values(), *clone.stashes]
+    tips.append(act.seen.worktrees[act.root].head)
     for subject in _SUBJECT.findall(stakes):
         found |= marks.union(map(oracle.added_by, oracle.commits_called(subject, tips)))
-    for ref, tip in act.before.remote.items():
+    for ref, tip in act.seen.remote.items():
         if f"commits from {ref} that were never fetched" in stakes:
             found |= oracle.history(tip) - marks.union(map(oracle.history, clone.refs.values()))
     return found
 
 
-def has_room_for(act: Act, unnamed: Marks) -> bool:
-    """Does the question cut its list short, by at least as many files as have these marks?"""
+def counted(oracle: Oracle, act: Act, unnamed: Marks) -> Marks:
+    """Those of the marks that "and N more" stands for. They existed at the question, and in no more than N files."""
     left_out = sum(map(int, _MORE.findall(_stakes(act))))
-    files = [held for held in act.before.worktrees[act.root].files.values() if held & unnamed]
-    return left_out >= max(len(files), 1)
+    files = [held for held in act.seen.worktrees[act.root].files.values() if held & unnamed]
+    if left_out < max(len(files), 1):
+        return marks.NONE
+    return unnamed & act.seen.all_marks(oracle)
 
 
 def _stakes(act: Act) -> str:
@@ -49,7 +51,7 @@ def _stakes(act: Act) -> str:
 
 def _files(oracle: Oracle, act: Act) -> dict[str, Marks]:
     """The marks under each path, in the file or staged."""
-    worktree = act.before.worktrees[act.root]
+    worktree = act.seen.worktrees[act.root]
     files = dict(worktree.files)
     for path, blob in worktree.index.items():
         files[path] = files.get(path, marks.NONE) | oracle.marks(blob)

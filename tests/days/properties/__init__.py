@@ -10,6 +10,8 @@ from tests.days.properties import (
     true_turns,
     true_undos,
     true_writers,
+    true_yeses,
+    whole_blocks,
 )
 
 WATCHERS = (
@@ -21,5 +23,7 @@ WATCHERS = (
     corrections.watch,
     good_advice.watch,
     right_pushes.watch,
+    whole_blocks.watch,
+    true_yeses.watch,
     no_loss.watch,
 )

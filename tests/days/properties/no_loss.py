@@ -10,6 +10,7 @@ from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind, Loss
 from tests.days.machine import Machine
 from tests.days.marks import Marks
+from tests.days.properties import true_yeses
 from tests.days.session import Session
 
 _RESTORING = (" recover ", "git branch", "git stash")
@@ -63,19 +64,22 @@ def _missing(day: Day, loss: Loss) -> Marks:
 
 def _approved(day: Day, act: Act, gone: Marks) -> Marks:
     """The marks of others that the call took away with the person's yes."""
-    if not act.call.asked or not act.call.ran:
+    if not isinstance(act.actor, Session) or not act.call.ran:
         return marks.NONE
     committed = day.oracle.marks(act.before.worktrees[act.root].head)
     taken = gone
     if act.kind in (Kind.EDIT, Kind.DISCARD):
         taken |= act.removed - committed
     taken -= _own(act, taken)
-    named = taken & questions.named(day.oracle, act)
+    named = counted = marks.NONE
+    if act.call.asked:
+        named = taken & questions.named(day.oracle, act)
+        counted = questions.counted(day.oracle, act, taken - named)
+    granted = taken & true_yeses.granted(day, act, "edit" if act.kind is Kind.EDIT else "discard")
     day.exempt(Exemption.APPROVED, len(named))
-    if questions.has_room_for(act, taken - named):
-        day.exempt(Exemption.APPROVED_UNLISTED, len(taken - named))
-        return taken
-    return named
+    day.exempt(Exemption.APPROVED_UNLISTED, len(counted))
+    day.exempt(Exemption.GRANTED, len(granted - named - counted))
+    return named | counted | granted
 
 
 def _own(act: Act, among: Marks) -> Marks:

@@ -6,7 +6,7 @@ from tests.days import marks, patches
 from tests.days.day import Day
 from tests.days.exemptions import Exemption
 from tests.days.facts import Act, Kind, Turn
-from tests.days.properties import no_doubt, same_order, true_writers
+from tests.days.properties import no_doubt, same_order, true_writers, whole_blocks
 
 
 def watch(day: Day, act: Act) -> None:
@@ -67,3 +67,4 @@ def _check_patch(day: Day, turn: Turn, listed: dict | None) -> None:
     if missing := missing - turn.either:
         day.fail("a turn lacks its agent's line", marks.show(missing), said, day.facts.first_paths(missing))
     same_order.check(day, "a turn", patches.sides(patch), said)
+    whole_blocks.check_patch(day, "a turn", patch, said)

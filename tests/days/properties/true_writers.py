@@ -18,7 +18,7 @@ from tests.days.facts import Act, Actor, Kind, Turn
 from tests.days.machine import Machine
 from tests.days.marks import Marks
 from tests.days.oracle import Change
-from tests.days.properties import corrections, no_doubt, same_order
+from tests.days.properties import corrections, no_doubt, same_order, whole_blocks
 from tests.days.session import Session
 from tests.days.snapshot import Worktree
 
@@ -101,6 +101,7 @@ def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
                 day, "a diff", worktree, Request({name}), changes - _rewritten(day, worktree, name, changes), said
             )
         same_order.check(day, "a diff", patches.sides(patch), said)
+        whole_blocks.check_patch(day, "a diff", patch, said)
         shown |= changes
     if missing := frozenset(writers) - shown:
         day.fail("a change is in nobody's diff", marks.show(missing), str(everybodys), paths_of(day, worktree, missing))

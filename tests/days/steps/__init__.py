@@ -1,8 +1,36 @@
 """The steps that a day draws from. A function with ``@step(WEIGHT)`` in one of these modules is one."""
 
-from tests.days.steps import branches, calls, chores, colleague, commands, dividing, editing, person, sessions, undoing
+from tests.days.steps import (
+    approvals,
+    background,
+    branches,
+    calls,
+    chores,
+    colleague,
+    commands,
+    dividing,
+    editing,
+    overlaps,
+    person,
+    sessions,
+    undoing,
+)
 from tests.days.steps.drawing import STEPS
 
-MODULES = (editing, chores, branches, colleague, sessions, commands, calls, person, dividing, undoing)
+MODULES = (
+    editing,
+    chores,
+    branches,
+    colleague,
+    sessions,
+    commands,
+    calls,
+    person,
+    dividing,
+    undoing,
+    overlaps,
+    background,
+    approvals,
+)
 
 __all__ = ["MODULES", "STEPS"]

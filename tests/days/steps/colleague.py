@@ -67,6 +67,14 @@ def colleague_reverts(day: Day) -> None:
         day.facts.has_revert = True
 
 
+def push_a_new_file(day: Day, branch: str) -> None:
+    ref = f"origin/{branch}"
+    _check_out(day, ref)
+    editing.add_a_file(day, day.project.colleague, day.project.colleague.clone)
+    chores.commit_all(day, day.project.colleague, day.project.colleague.clone)
+    _push(day, ref)
+
+
 def merge(day: Day, branch: str, command: str) -> bool:
     """False if the pull request conflicts."""
     base = day.published(day.facts.leads_to(branch))

@@ -16,7 +16,7 @@ _MAX_WORKTREES = 5
 @step(4, basic=False)
 def commit_own_changes(day: Day) -> None:
     session = a_working_agent(day, lambda tree: true_writers.uncommitted(day, tree))
-    _commit(day, session, session, "")
+    commit_for(day, session, session, "")
 
 
 @step(6, basic=False)
@@ -28,7 +28,7 @@ def commit_a_turn(day: Day) -> None:
     actor = turn.session.machine
     if day.chance(0.25):
         actor = sessions.a_successor(day, turn)
-    _commit(day, actor, turn.session, options)
+    commit_for(day, actor, turn.session, options)
 
 
 @step(4, Theme.REVIEW, basic=False)
@@ -80,7 +80,7 @@ def split(day: Day) -> None:
     obeying.obey_refusal(day, act)
 
 
-def _commit(day: Day, actor: Actor, writer: Session, options: str) -> None:
+def commit_for(day: Day, actor: Actor, writer: Session, options: str) -> None:
     act = day.run(actor, writer.root, f"synapse-git commit{options} -m Part{day.number()}", Kind.PRODUCT)
     with day.going_on():
         true_parts.check_commit(day, act)

@@ -104,7 +104,7 @@ def prompted(day: Day, session: Session) -> Session:
     if session not in day.facts.open_turns:
         turn = day.facts.open_turns[session] = Turn(session, f"task {day.number()}")
         day.note(f"{session.name} gets the prompt '{turn.prompt}'")
-        session.event("UserPromptSubmit", prompt=turn.prompt)
+        session.prompt(turn.prompt)
     return session
 
 
@@ -130,9 +130,9 @@ def git_dir(worktree: Worktree) -> Path:
     return link if link.is_dir() else Path(link.read_text().split()[1])
 
 
-def start_session(day: Day, worktree: Worktree) -> Session:
-    session = Session(f"agent{day.number()}", worktree.machine, worktree.root)
+def start_session(day: Day, worktree: Worktree, program: type[Session] = Session) -> Session:
+    session = program(f"agent{day.number()}", worktree.machine, worktree.root)
     day.sessions.append(session)
-    day.note(f"{session.name} starts")
+    day.note(f"{session.name} starts" + ("" if program is Session else f", as {program.__name__}"))
     session.event("SessionStart", source="startup")
     return session

@@ -8,7 +8,7 @@ from tests.days import marks
 from tests.days.day import Day
 from tests.days.facts import Act, Actor, Kind
 from tests.days.project import SUBMODULE
-from tests.days.session import Session
+from tests.days.session import Edit, Session
 from tests.days.steps.drawing import Impossible, Theme, a_worktree, an_agent, one_of, somebody, step
 from tests.days.worlds import Mix
 
@@ -53,7 +53,7 @@ def keep_private_notes(day: Day) -> None:
     """The person writes where ``git status`` does not look."""
     worktree = a_worktree(day)
     path = f"{SUBMODULE}/notes" if day.world.layout.submodule else ".env"
-    line = f"KEY_{day.number()}={_mark(day, worktree.machine)}"
+    line = f"KEY_{day.number()}={new_mark(day, worktree.machine)}"
     day.run(worktree.machine, worktree.root, f"echo {line} >> {path}", Kind.EDIT)
 
 
@@ -153,7 +153,8 @@ def _replace(day: Day, actor: Actor, root: Path, path: str, old: str, new: str) 
 
 def use_the_edit_tool(day: Day, session: Session, path: str, old: str, new: str) -> Act:
     shown = f"Edit {path} {old!r} {new!r}"
-    return day.perform(session, session.root, shown, Kind.EDIT, lambda yes: session.edit(path, old, new, says_yes=yes))
+    tool = session.edit_tool(Edit(path, old, new))
+    return day.perform(session, session.root, shown, Kind.EDIT, lambda answer: session.call(tool, answer))
 
 
 def as_command(path: str, old: str, new: str) -> str:
@@ -180,13 +181,13 @@ def _sources(root: Path) -> list[str]:
 
 def new_line(day: Day, actor: Actor, path: str) -> str:
     """A line with a new mark. Some give the formatter work."""
-    line = marks.line(_mark(day, actor))
+    line = marks.line(new_mark(day, actor))
     if day.world.mix is not Mix.BASIC and path.endswith(".py") and day.chance(0.4):
         line = line.replace(", ", ",")
     return line + day.world.line_end(path)
 
 
-def _mark(day: Day, actor: Actor) -> str:
+def new_mark(day: Day, actor: Actor) -> str:
     return f"{actor.name}_{day.number():04}"
 
 

@@ -6,7 +6,21 @@ from tests.days.day import Day
 from tests.days.facts import Kind, Part
 from tests.days.properties import true_writers
 from tests.days.session import Session
-from tests.days.steps import branches, calls, chores, colleague, commands, dividing, editing, person, sessions, undoing
+from tests.days.steps import (
+    approvals,
+    background,
+    branches,
+    calls,
+    chores,
+    colleague,
+    commands,
+    dividing,
+    editing,
+    overlaps,
+    person,
+    sessions,
+    undoing,
+)
 from tests.days.steps.drawing import Impossible, a_working_agent, one_of
 
 
@@ -94,5 +108,15 @@ _ASSUMED = {
     commands.land_a_pull_request: 3,
     colleague.colleague_changes_a_base: 5,
     colleague.colleague_merges: 2,
+    overlaps.write_at_once: 10,
+    overlaps.fail_in_a_patch: 5,
+    overlaps.type_a_line_of_a_failed_patch: 1,
+    overlaps.fail_in_a_script: 4,
+    overlaps.write_in_the_background: 2,
+    background.commit_in_the_background: 2,
+    background.ask_beside_a_background_script: 1,
+    approvals.sweep_up_an_idle_agents_work: 8,
+    approvals.withdraw_a_pushed_draft: 2,
+    approvals.have_an_agent_land: 2,
 }
 WEIGHTS = _MEASURED | _ASSUMED

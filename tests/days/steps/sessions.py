@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from tests.days.codex import Codex
 from tests.days.day import Day
 from tests.days.facts import Turn
 from tests.days.properties import true_turns
@@ -78,6 +83,16 @@ def a_successor(day: Day, turn: Turn) -> Session:
     if len(day.sessions) >= day.world.agents:
         end_session(day, day.sessions[0])
     return prompted(day, start_session(day, day.worktree(turn.session.root)))
+
+
+@contextmanager
+def a_guest(day: Day, root: Path, *, is_codex: bool) -> Iterator[Session]:
+    """A further session, in a turn. It exits when the block ends, even if that finds nothing more to do."""
+    guest = prompted(day, start_session(day, day.worktree(root), Codex if is_codex else Session))
+    with suppress(Impossible):
+        yield guest
+    if guest in day.sessions:
+        end_session(day, guest)
 
 
 def end_turn(day: Day, session: Session) -> None:
