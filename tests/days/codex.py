@@ -67,17 +67,18 @@ class Codex(Session):
         second = super().call(tool, answer)
         return second._replace(asked=True, approved=answer.way, question=question, told=question + second.told)
 
-    def finish(self, tool: Tool, result: Result) -> str:
+    def finish(self, tool: Tool, result: Result, **fields: Any) -> str:
         """No hook follows a patch that has failed."""
         if tool.name == "apply_patch" and result.code:
             return ""
-        return self.event("PostToolUse", **self._about(tool), tool_response=f"Exit code: {result.code}\n").text
+        response = f"Exit code: {result.code}\n"
+        return self.event("PostToolUse", **self._about(tool), tool_response=response, **fields).text
 
     def _allow_by_prompt(self, answer: Answer) -> str:
         """Return what the end of the turn has shown."""
         shown = self.event("Stop", stop_hook_active=False, last_assistant_message="Please type allow.").text
         read_at = time.monotonic() + _READING_S
-        answer.meanwhile()
+        answer.wait()
         time.sleep(max(read_at - time.monotonic(), 0))
         self.prompt("allow")
         return shown
@@ -86,7 +87,7 @@ class Codex(Session):
         """Return the list of waiting calls, as the person read it before approving the last."""
         shown = self.machine.output("synapse-git allow --list", self.root).rpartition("\n\n")[2]
         question, _, command = shown.rpartition("To allow it: ")
-        answer.meanwhile()
+        answer.wait()
         self.machine.run(command, self.root)
         return question
 

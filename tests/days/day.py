@@ -96,14 +96,14 @@ class Day:
         ``meanwhile`` plays other acts while the question waits. ``tool``: by default the shell.
         """
 
-        def wait() -> None:
-            if meanwhile:
-                self.note("    # the question waits")
-                meanwhile()
-                self.note(f"back to the call of {session.name}")
+        def let_others_act() -> None:
+            self.note("    # the question waits")
+            meanwhile()
+            self.note(f"back to the call of {session.name}")
 
         tool = tool or session.shell_tool(command)
-        answer = Answer(says_yes, self.dice.choice((Way.PROMPT, Way.TERMINAL)), wait)
+        way = self.dice.choice((Way.PROMPT, Way.TERMINAL))
+        answer = Answer(says_yes, way, let_others_act if meanwhile else None)
         act = self._record(session, session.root, command, kind, lambda _: session.call(tool, answer), is_wanted=True)
         self._watch(act)
         return act

@@ -8,6 +8,7 @@ import re
 import select
 import subprocess
 import sys
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -19,6 +20,7 @@ from typing import Any, NamedTuple
 from tests.days.machine import TIMEOUT_S, Machine, Result, kill_group
 
 _PROCESS = Path(__file__).with_name("agent_process.py")
+_TURNING_TO_THE_CHAT_S = 2.5
 _DECLINED = "The user doesn't want to proceed with this tool use."
 
 
@@ -46,7 +48,13 @@ class Answer(NamedTuple):
 
     is_yes: bool
     way: Way = Way.TERMINAL
-    meanwhile: Callable[[], None] = lambda: None
+    meanwhile: Callable[[], None] | None = None
+
+    def wait(self) -> None:
+        """Let the others act. The person does not answer in the instant in which they have saved."""
+        if self.meanwhile:
+            self.meanwhile()
+            time.sleep(_TURNING_TO_THE_CHAT_S)
 
 
 class Call(NamedTuple):
@@ -155,12 +163,16 @@ class Session:
         asked = before.decision == "ask"
         question = before.text if asked else ""
         if asked:
-            answer.meanwhile()
+            answer.wait()
         if before.decision == "deny" or (asked and not answer.is_yes):
             self.decline(tool, before)
             return Call(Result(1), ran=False, asked=asked, told=before.text, question=question)
+        began = time.monotonic()
         result = tool.run()
-        told = before.text + self.finish(tool, result)
+        timing = {}
+        if asked and answer.meanwhile:  # only this tells the hooks that the call has waited
+            timing["duration_ms"] = round(1000 * (time.monotonic() - began))
+        told = before.text + self.finish(tool, result, **timing)
         approved = Way.DIALOG if asked else None
         return Call(result, asked=asked, told=told, question=question, approved=approved, goes_on=tool.is_background)
 
@@ -168,16 +180,17 @@ class Session:
         tool.call_id = f"toolu_{uuid.uuid4().hex}"
         return self.event("PreToolUse", **self._about(tool))
 
-    def finish(self, tool: Tool, result: Result) -> str:
+    def finish(self, tool: Tool, result: Result, **fields: Any) -> str:
         """Report the end of a call, and return what the hooks say."""
         about = self._about(tool)
         response = {"stdout": result.out, "stderr": result.err}
         if tool.is_background:
             response["backgroundTaskId"] = f"b{tool.call_id[-8:]}"
         if result.code:
-            after = self.event("PostToolUseFailure", **about, error=f"Exit code {result.code}", is_interrupt=False)
+            failure = {"error": f"Exit code {result.code}", "is_interrupt": False}
+            after = self.event("PostToolUseFailure", **about, **failure, **fields)
         else:
-            after = self.event("PostToolUse", **about, tool_response=response)
+            after = self.event("PostToolUse", **about, tool_response=response, **fields)
         return after.text + self.event("PostToolBatch", tool_calls=[about]).text
 
     def decline(self, tool: Tool, reply: Reply) -> None:

@@ -11,11 +11,18 @@ import pytest
 from tests.days import printed, programs, report, worlds
 from tests.days.limits import Finding
 from tests.days.play import Outcome, play, theme_of
+from tests.days.steps import approvals, background, overlaps
 from tests.days.steps.drawing import Theme
 
 SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
 # An ordinary and a varied day, and how many of their steps are played.
 SHORT_DAYS = {18: 18, 155: 24}
+# Ordinary days whose steps are chosen.
+PLANNED_DAYS = {
+    2: (overlaps.write_at_once, overlaps.fail_in_a_patch, background.commit_in_the_background),
+    6: (approvals.sweep_up_an_idle_agents_work, approvals.withdraw_a_pushed_draft),
+}
+ALL_DAYS = (*SEEDS, *SHORT_DAYS, *PLANNED_DAYS)
 
 
 @pytest.fixture(scope="module")
@@ -27,6 +34,8 @@ def outcome_of():
 def play_fixed(seed, directory):
     if seed in SHORT_DAYS:
         return play(seed, directory, steps=SHORT_DAYS[seed])
+    if seed in PLANNED_DAYS:
+        return play(seed, directory, plan=PLANNED_DAYS[seed])
     assert seed in SEEDS
     return play(seed, directory, basic=True)
 
@@ -44,7 +53,7 @@ def test_the_seeds_cover_every_theme():
     assert set(map(theme_of, SEEDS)) == set(Theme)
 
 
-@pytest.mark.parametrize("seed", [*SEEDS, *SHORT_DAYS])
+@pytest.mark.parametrize("seed", ALL_DAYS)
 def test_a_day_violates_no_property(outcome_of, seed):
     if not can_be_played(seed):
         pytest.skip("needs git-lfs")
@@ -53,8 +62,8 @@ def test_a_day_violates_no_property(outcome_of, seed):
 
 
 def test_the_days_exercise_every_property_and_are_not_mostly_refused(outcome_of):
-    counts = report.total([outcome_of(seed) for seed in (*SEEDS, *SHORT_DAYS) if can_be_played(seed)])
-    assert {name[0] for table, name in counts if table == "property"} == set("12345678")
+    counts = report.total([outcome_of(seed) for seed in ALL_DAYS if can_be_played(seed)])
+    assert {name[0] for table, name in counts if table == "property"} == set("123456789")
     assert not report.mostly_refused(counts)
 
 

@@ -1,7 +1,8 @@
 """Part of 4 and 7: a change is called "the agent's or yours" only with a cause.
 
-There are three: one call both has Git bring lines into a file and writes it, the person saves during a program that
-could write anything, or they type a line of a patch that has no reported end. The steps that do so record it here.
+The causes: one call both has Git bring lines into a file and writes it. The person saves during a program that could
+write anything, or types a line of a patch that has no reported end. A background command writes when no call is open.
+The steps that do so record it here.
 """
 
 from __future__ import annotations

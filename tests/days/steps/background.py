@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import time
+
 from tests.days.day import Day
 from tests.days.facts import Act, Kind
 from tests.days.properties import true_yeses
 from tests.days.session import Session
 from tests.days.steps import editing
 from tests.days.steps.drawing import Theme, a_working_agent, step
+
+# No hook reports a job's end, so the hub cannot tell a save in that moment from the job's write.
+_PAUSE_S = 2.5
 
 
 @step(2, Theme.CHECKOUT, basic=False)
@@ -56,7 +61,9 @@ def start(day: Day, session: Session, command: str, *, is_wanted: bool = False) 
 def wait(day: Day, job: Act, kind: Kind = Kind.GIT) -> Act:
     """Let the tests end, and record the rest of the command. A yes to the call is one to this."""
     day.note(f"the background command of {job.actor.name} goes on")
-    return day.finish_job(job, kind)
+    end = day.finish_job(job, kind)
+    time.sleep(_PAUSE_S)
+    return end
 
 
 def _sweep(day: Day) -> str:

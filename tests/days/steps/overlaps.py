@@ -94,7 +94,8 @@ def write_in_the_background(day: Day) -> None:
     edit = _a_block(day, session, _a_family(day), place)
     job = background.start(day, session, _script(edit))
     if job.call.ran:
-        background.wait(day, job, Kind.EDIT)
+        end = background.wait(day, job, Kind.EDIT)
+        no_doubt.note_cause(day, day.facts.open_turns[session], end, end.paths)
         _review(day, session)
 
 
