@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from tests.days import patches, printed, programs, report
+from tests.days.blocks import Family
 from tests.days.properties.same_order import disorder
 from tests.days.test_days import play_fixed
 
@@ -49,6 +50,16 @@ def test_lines_keep_the_order_of_the_versions_that_had_them(order, fault):
 def test_a_line_that_one_patch_adds_and_the_next_moves_is_added():
     change = patches.net_change("+ann_0001\n-ann_0001\n-old_0002\n+ann_0001\n+old_0002\n")
     assert change == ({"ann_0001"}, set())
+
+
+def test_boilerplate_is_loose_outside_of_a_whole_block():
+    family = Family(7)
+    first = family.add("agent1_0001", "agent1_0002")
+    second = family.add("agent2_0003", "agent2_0004")
+    head, check, error, tail = second.splitlines(keepends=True)
+    assert family.loose_lines([first + second, head + "\n" + check + error + tail]) == []
+    assert family.loose_lines([first + check + error]) == family.boilerplate
+    assert family.loose_lines([first + head + tail]) == ["agent2_0003", "agent2_0004"]
 
 
 def test_a_path_is_not_named_by_one_that_begins_with_it():

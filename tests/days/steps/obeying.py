@@ -48,7 +48,7 @@ def obey_refusal(day: Day, act: Act) -> bool:
         # The advice may be to undo a whole turn, which it names instead of the files.
         for turn in day.facts.listed_turns:
             if turn in request.turns or f"{turn.agent} --turn {turn.number} " in f"{command} ":
-                wanted.update(turn.earlier)
+                wanted.update(turn.earlier, act.after.paths_with(turn.wrote))
         if "src/" not in act.call.result.text:  # it is about writers, and no file
             wanted |= _files_of(day, act.root, true_parts.request_of(day, replace(act, command=command)))
         _obey(day, act.actor, act.root, command, act.call.result.text, wanted)
