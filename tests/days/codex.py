@@ -11,6 +11,8 @@ from typing import Any
 from tests.days.machine import Machine, Result
 from tests.days.session import Answer, Call, Edit, Session, Tool, Way
 
+# Its approval policy "never": the person gets no dialog of its own in which to decline a patch.
+_NEVER_ASKS = "bypassPermissions"
 _ASKS = "synapse-git allow"
 _OFFERS_THE_PROMPT = "type just `allow`"
 # A word that comes sooner was typed ahead, and approves nothing.
@@ -95,7 +97,7 @@ class Codex(Session):
         return {}
 
     def _payload(self, event: str) -> dict[str, Any]:
-        payload = super()._payload(event) | {"model": "gpt"}
+        payload = super()._payload(event) | {"model": "gpt", "permission_mode": _NEVER_ASKS}
         if not event.startswith("Session"):
             payload["turn_id"] = self._turn_id
         return payload
