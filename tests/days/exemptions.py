@@ -48,4 +48,6 @@ class Exemption(enum.Enum):
     ADVICE_BY_GIT = "8 advised Git commands that move commits or stash entries"
     ADVICE_TO_UNDO = "8 marks that came back when the person undid their own removal"
     AFTER_A_DIALOG = "9 marks beyond a dialog's question that vanished from its machine, left to the first property"
-    COMMITTED_ALONG = "9 marks beyond a question that were committed: left over, in doubt, or in the caller's files"
+    COMMITTED_ALONG = (
+        "9 unnamed marks in an approved commit: left over, corrections, in doubt, or in the caller's files"
+    )

@@ -92,18 +92,22 @@ def _check_removed(day: Day, act: Act) -> None:
 
 
 def _check_committed(day: Day, act: Act) -> None:
-    """Judge the lines of the person and of open sessions, in files with which the caller has had nothing to do."""
+    """Judge the lines of the person and of open sessions, in files with which the caller has had nothing to do.
+
+    The person's corrections are left out, since they go with the work that they correct.
+    """
     unshown = _unshown(day, act, _committed(day, act) - granted(day, act, "commit"))
     own_files = set()
     for turn in (*day.facts.listed_turns, *day.facts.open_turns.values()):
         if turn.session is act.actor:
             own_files.update(turn.earlier)
     holders = {act.machine, *day.sessions} - {act.actor}
+    unclear = day.facts.doubtable | day.facts.enclosed | set(day.facts.corrected)
     judged = set()
     for path, held in act.before.worktrees[act.root].files.items():
         if path in own_files or printed.names(act.command, path):
             continue
-        for mark in held & unshown - day.facts.doubtable:
+        for mark in held & unshown - unclear:
             if day.facts.writers.get((act.root, f"+{mark}"), {act.actor}) <= holders:
                 judged.add(mark)
     day.exempt(Exemption.COMMITTED_ALONG, len(unshown - judged))
