@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import random
 import sys
 import tempfile
 import traceback
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
+from types import ModuleType
 from typing import NamedTuple
 
 from tests.days import project, worlds
@@ -35,18 +37,29 @@ class Outcome(NamedTuple):
     findings: list[Finding]
 
 
-def play(seed: int, programs: Path, *, basic: bool = False, steps: int = 0, plan: Sequence[Play] = ()) -> Outcome:
+def play(
+    seed: int,
+    programs: Path,
+    *,
+    basic: bool = False,
+    steps: int = 0,
+    plan: Sequence[Play] = (),
+    without: Collection[ModuleType] = (),
+) -> Outcome:
     """Play a day, or only its first ``steps`` and its evening. Leaves no process and no file behind.
 
     ``plan``: the steps to play instead of drawn ones. The seed still draws the world and each step's details.
+    ``without``: modules whose steps are not drawn.
     """
     world = worlds.draw(seed, basic=basic)
     with tempfile.TemporaryDirectory(prefix="", dir=programs.parent, ignore_cleanup_errors=True) as top:
         try:
             with project.built(world, Path(top), programs) as built:
                 day = Day(seed, built, WATCHERS)
+                weights = _weights(day, seed)
+                weights = {step: weight for step, weight in weights.items() if inspect.getmodule(step) not in without}
                 choices = [{planned: 1.0} for planned in plan]
-                _play(day, seed, choices or [_weights(day, seed)] * (steps or STEPS_A_DAY[world.mix]))
+                _play(day, seed, choices or [weights] * (steps or STEPS_A_DAY[world.mix]))
         except Exception:  # noqa: BLE001 - one world that cannot be built must not end a long run
             finding = Finding("the world was not built", str(world), traceback.format_exc())
             return Outcome(seed, world.mix, [], Counter(), [finding])

@@ -17,7 +17,7 @@ from tests.days.steps.drawing import Theme
 SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
 # An ordinary and a varied day, and how many of their steps are played.
 SHORT_DAYS = {18: 18, 155: 24}
-# Ordinary days whose steps are chosen.
+# The steps that wait, or start a further agent, are slow. Only these ordinary days play some.
 PLANNED_DAYS = {
     2: (overlaps.write_at_once, overlaps.fail_in_a_patch, background.commit_in_the_background),
     6: (approvals.sweep_up_an_idle_agents_work, approvals.withdraw_a_pushed_draft),
@@ -33,7 +33,7 @@ def outcome_of():
 
 def play_fixed(seed, directory):
     if seed in SHORT_DAYS:
-        return play(seed, directory, steps=SHORT_DAYS[seed])
+        return play(seed, directory, steps=SHORT_DAYS[seed], without=(approvals, background, overlaps))
     if seed in PLANNED_DAYS:
         return play(seed, directory, plan=PLANNED_DAYS[seed])
     assert seed in SEEDS
