@@ -6,13 +6,14 @@ docs/reference/history.md has the table of evidence, and docs/decisions/0024-wri
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum
-from functools import cache
+from functools import cache, cached_property
 from itertools import groupby, islice
 from typing import NamedTuple
 
-from synapse_git.history.attribution import words
+from synapse_git.history.attribution import blocks, words
+from synapse_git.history.attribution.file_edits import EditInFile
 from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import Hunk
@@ -22,6 +23,10 @@ _TELLING_WORDS = 5
 # A larger change is judged as a whole. Each line costs a search in each step's text.
 _MAX_LINES = 5000
 _MAX_ANCHORS = 32
+# So many lines on each side of a hunk show whether a text quotes it at this place.
+_CONTEXT_LINES = 4
+# A hunk that fits at several places is tried at this many.
+_MAX_SLIDES = 8
 
 
 class Evidence(IntEnum):
@@ -57,6 +62,7 @@ class Suspect(NamedTuple):
     """A step of the open call ``call`` that can write the file. ``number``: its place among the call's steps.
 
     ``standing``: the evidence against it without its text.
+    ``may_not_have_run``: its call may still wait for permission, or may have failed without a hook.
     """
 
     agent: str
@@ -65,6 +71,7 @@ class Suspect(NamedTuple):
     step: WritingStep
     standing: Evidence
     earlier: Earlier = Earlier.NOTHING
+    may_not_have_run: bool = False
 
     @property
     def has_text(self) -> bool:
@@ -82,11 +89,13 @@ class Finding(NamedTuple):
 
     ``suspects``: all that fit equally well; none if no step has written the lines.
     ``is_whole_edit``: the one suspect has made the edit that its text describes, though no new word shows it.
+    ``is_found_edit``: the lines are part of an edit tool's change, and all of that change is in the file.
     """
 
     suspects: tuple[Suspect, ...] = ()
     evidence: Evidence = Evidence.NONE
     is_whole_edit: bool = False
+    is_found_edit: bool = False
 
     @property
     def agents(self) -> tuple[str, ...]:
@@ -99,6 +108,19 @@ class Piece(NamedTuple):
 
     hunk: Hunk
     finding: Finding
+
+
+class _Quote(NamedTuple):
+    """How well a step's text has a line. The greater one wins.
+
+    ``block_words``: the words of the quoted run around the line, within the hunk. ``words``: with the context.
+    """
+
+    block_words: int
+    may_have_written: bool
+    is_first_write: bool
+    words: int
+    is_edit: bool
 
 
 def standing_of(
@@ -130,14 +152,15 @@ def without_text(suspects: Iterable[Suspect]) -> Finding:
 def pieces(old: Sequence[bytes], new: Sequence[bytes], suspects: Sequence[Suspect]) -> list[Piece]:
     """The change from ``old`` to ``new`` in ascending pieces, each with who made it."""
     hunks = line_matching.hunks(old, new)
+    change = _Change(old, hunks, suspects)
     is_large = sum(len(hunk.new) + hunk.end - hunk.start for hunk in hunks) > _MAX_LINES
-    if is_large or not (change := _Change(old, hunks, suspects)).may_show_its_writer():
+    if is_large or not change.may_show_its_writer():
         whole = without_text(suspects)
-        return [Piece(hunk, whole) for hunk in hunks]
-    by_text = [piece for hunk in hunks for piece in change.by_text(hunk)]
+        return [change.piece(hunk, whole) for hunk in hunks]
+    by_text = change.by_text()
     proven = [piece.finding for piece in by_text if piece.finding.evidence >= Evidence.WORDS]
     at_work = {suspect for finding in proven if len(finding.agents) == 1 for suspect in finding.suspects}
-    return [Piece(hunk, change.settled(hunk, finding, at_work)) for hunk, finding in by_text]
+    return [change.piece(hunk, change.settled(hunk, finding, at_work)) for hunk, finding in by_text]
 
 
 def applied(old: Sequence[bytes], hunks: Iterable[Hunk]) -> list[bytes]:
@@ -155,11 +178,21 @@ class _Change:
         self._old = old
         self._suspects = suspects
         self._with_text = [suspect for suspect in suspects if suspect.has_text]
+        self._hunks = hunks
+        self._has_rivals = len({suspect.agent for suspect in suspects}) > 1
         self._hashed = cache(_hashed)
-        # A line that has only moved or got another layout proves nothing, whoever quotes it.
-        self._removed = {self._hashed(line) for hunk in hunks for line in old[hunk.start : hunk.end]}
-        self._added = {self._hashed(line) for hunk in hunks for line in hunk.new}
         self._known_words: set[bytes] | None = None
+        self._edits = {suspect: EditInFile(suspect.step.edit, old) for suspect in suspects if suspect.step.edit}
+        self._found_edits = {suspect for suspect, edit in self._edits.items() if edit.is_whole_in(hunks)}
+
+    # A line that has only moved or got another layout proves nothing, whoever quotes it.
+    @cached_property
+    def _removed(self) -> set[bytes]:
+        return {self._hashed(line) for hunk in self._hunks for line in self._old[hunk.start : hunk.end]}
+
+    @cached_property
+    def _added(self) -> set[bytes]:
+        return {self._hashed(line) for hunk in self._hunks for line in hunk.new}
 
     def may_show_its_writer(self) -> bool:
         """False if no word has changed and no step names the file, as when a script reformats a whole tree."""
@@ -168,9 +201,36 @@ class _Change:
         )
         return is_named or self._added != self._removed
 
-    def by_text(self, hunk: Hunk) -> Iterator[Piece]:
-        """One piece, unless the lines of ``hunk`` have several writers."""
-        findings = self._quoted(hunk)
+    def piece(self, hunk: Hunk, finding: Finding) -> Piece:
+        """Pair a hunk with its finding, and note whether it belongs to an edit that is found whole."""
+        match finding.suspects:
+            case [only] if only in self._found_edits and self._edits[only].explains(hunk):
+                return Piece(hunk, finding._replace(is_found_edit=True))
+        return Piece(hunk, finding)
+
+    def by_text(self) -> list[Piece]:
+        """Divide each hunk among the steps that quote its lines."""
+        found: list[Piece] = []
+        for index, hunk in enumerate(self._hunks):
+            divided = self._divided(hunk)
+            if len(divided) > 1 and self._has_rivals:
+                # Where blocks begin or end alike, a diff may put the first lines of one at the end of the other.
+                low = found[-1].hunk.end + 1 if found else 0
+                high = self._hunks[index + 1].start - 1 if index + 1 < len(self._hunks) else len(self._old)
+                places = islice(line_matching.slides(hunk, self._old, low, high), _MAX_SLIDES)
+                divided = min(map(self._divided, places), key=len)
+            found += divided
+        return found
+
+    def _divided(self, hunk: Hunk) -> list[Piece]:
+        by_new_lines = [*self._by_new_lines(hunk)]
+        if not self._has_rivals:
+            return by_new_lines
+        return [part for piece in by_new_lines for part in self._by_removed_lines(piece)]
+
+    def _by_new_lines(self, hunk: Hunk) -> Iterator[Piece]:
+        """One piece, unless the new lines of ``hunk`` have several writers."""
+        findings = self._quoted(hunk, hunk.new, are_new=True)
         runs = [(finding, [*run]) for finding, run in groupby(range(len(hunk.new)), findings.__getitem__)]
         if len(runs) < 2:
             yield Piece(hunk, (findings[0] if findings else None) or self._unquoted(hunk))
@@ -184,6 +244,45 @@ class _Change:
             yield Piece(part, finding or self._unquoted(part))
             start = end
 
+    def _by_removed_lines(self, piece: Piece) -> list[Piece]:
+        """Split off the lines that another agent has deleted right beside the change of ``piece``."""
+        hunk, finding = piece
+        if hunk.new and finding.evidence < Evidence.WORDS:
+            return [piece]
+        removed = self._old[hunk.start : hunk.end]
+        removers = self._quoted(hunk, removed, are_new=False)
+        if not any(removers):
+            return [piece]
+        edited = {row for row, _ in line_matching.edited_pairs(removed, hunk.new)}
+        parts: list[Piece] = []
+        new = hunk.new
+        for remover, run in groupby(range(len(removed)), removers.__getitem__):
+            rows = list(run)
+            start, end = hunk.start + rows[0], hunk.start + rows[-1] + 1
+            is_edited = all(row in edited for row in rows if line_matching.is_significant(removed[row]))
+            if hunk.new and self._has_replaced(finding, self._old[start:end], is_edited=is_edited):
+                parts.append(Piece(Hunk(start, end, new), finding))
+                new = []
+            elif remover:
+                # A quote of old lines says less than one of new lines: a script may only search for them.
+                parts.append(Piece(Hunk(start, end, []), remover._replace(evidence=Evidence.WORDS)))
+            else:  # a script has computed the block, and others may have some of its lines by chance
+                return [piece]
+        if new:
+            parts.append(Piece(Hunk(hunk.end, hunk.end, new), finding))
+        return parts if any(part.finding.agents != finding.agents for part in parts) else [piece]
+
+    def _has_replaced(self, finding: Finding, lines: Sequence[bytes], *, is_edited: bool) -> bool:
+        """Has the writer of a hunk's new lines also taken out ``lines``? ``is_edited``: new ones resemble them."""
+        run = b"".join(map(self._hashed, lines))
+        for suspect in finding.suspects:
+            step = suspect.step
+            if step.edit and step.edit.may_remove(run):
+                return True
+            if not step.edit and (is_edited or run in step.text):
+                return True
+        return False
+
     def settled(self, hunk: Hunk, finding: Finding, at_work: set[Suspect]) -> Finding:
         """``at_work``: the steps whose text is elsewhere in this change, so that they have just written the file."""
         if at_work and finding.evidence < Evidence.WORDS:
@@ -193,36 +292,70 @@ class _Change:
             return finding
         return finding._replace(suspects=tuple(suspect for suspect in finding.suspects if suspect.agent in agents))
 
-    def _quoted(self, hunk: Hunk) -> list[Finding | None]:
-        """For each new line, the steps that have it in their text. A line without words goes with the one above.
+    def _quoted(self, hunk: Hunk, side: Sequence[bytes], *, are_new: bool) -> list[Finding | None]:
+        """For each line of one ``side`` of the hunk, the steps that quote the longest run of lines around it.
 
-        In a hunk that begins with a blank line, as appended functions do, blank lines go with the line below.
+        A line without words goes with its block.
         """
-        lines = [*map(self._hashed, hunk.new)]
-        telling = [index for index, line in enumerate(lines) if line and line not in self._removed]
+        lines = [*map(self._hashed, side)]
+        moved = self._removed if are_new else self._added
+        telling = [index for index, line in enumerate(lines) if line and line not in moved]
         if not telling:
             return [None] * len(lines)
-        above = [*map(_hashed, self._old[max(hunk.start - 1, 0) : hunk.start])]
-        below = [*map(_hashed, self._old[hunk.end : hunk.end + 1])]
-        scripts = [suspect for suspect in self._with_text if suspect.step.kind is not Kind.PROGRAM]
-        runs = [_run_lengths([*above, *lines, *below], script.step.text)[len(above) :] for script in scripts]
-        is_mostly_quoted = 2 * sum(any(lengths[index] for lengths in runs) for index in telling) > len(telling)
+        quotes: dict[int, dict[Suspect, _Quote]] = {index: {} for index in telling}
+        for suspect in self._with_text:
+            for index, quote in self._quotes_of(suspect, hunk, lines, telling, are_new=are_new).items():
+                quotes[index][suspect] = quote
+        is_mostly_quoted = 2 * sum(map(bool, quotes.values())) > len(telling)
         least = 1 if is_mostly_quoted else _TELLING_WORDS
-        findings: dict[int, Finding | None] = {}
-        for index in telling:
-            quoting = ((script, lengths[index]) for script, lengths in zip(scripts, runs, strict=True))
-            best = _best((script, _quote(script, length), length) for script, length in quoting if length >= least)
-            findings[index] = best if best.evidence is Evidence.QUOTE else None
-        current = findings[telling[0]]
-        by_line = [current := findings.get(index, current) for index in range(len(lines))]
-        if hunk.new and not hunk.new[0].strip():
-            for index in reversed(range(len(lines) - 1)):
-                if not hunk.new[index].strip():
-                    by_line[index] = by_line[index + 1]
-        return by_line
+        findings = {index: _best_quoting(quotes[index], least) for index in telling}
+        is_enclosed = not (is_mostly_quoted or findings[telling[0]] or findings[telling[-1]])
+        if is_enclosed and self._has_rivals:  # a common idiom in the middle of a computed block
+            return [None] * len(lines)
+        return blocks.spread(_with_ties_resolved(findings), side)
+
+    def _quotes_of(
+        self, suspect: Suspect, hunk: Hunk, lines: Sequence[bytes], telling: Sequence[int], *, are_new: bool
+    ) -> dict[int, _Quote]:
+        """By index, how well ``suspect`` quotes each of the ``telling`` lines. An edit's context does not count."""
+        step = suspect.step
+        if step.kind is Kind.PROGRAM:
+            return {}
+        above = [*map(self._hashed, self._old[max(hunk.start - _CONTEXT_LINES, 0) : hunk.start])]
+        below = [*map(self._hashed, self._old[hunk.end : hunk.end + _CONTEXT_LINES])]
+        with_context = blocks.run_lengths([*above, *lines, *below], step.text)[len(above) :]
+        quoted = [index for index in telling if with_context[index]]
+        if step.edit:
+            changed = step.edit.added if are_new else step.edit.removed
+            quoted = [index for index in quoted if lines[index] in changed]
+        is_absent = self._is_absent_edit(suspect)
+        if not quoted or (is_absent and 2 * len(quoted) <= len(telling)):
+            return {}
+        in_block = blocks.run_lengths(lines, step.text)
+        is_edit = step.kind is Kind.EDIT
+        return {
+            index: _Quote(in_block[index], not is_absent, not suspect.earlier, with_context[index], is_edit)
+            for index in quoted
+        }
+
+    def _is_absent_edit(self, suspect: Suspect) -> bool:
+        """Is it an edit that has not run yet, has failed, or has written the file in an earlier change?"""
+        return suspect.may_not_have_run and suspect in self._edits and suspect not in self._found_edits
 
     def _unquoted(self, hunk: Hunk, at_work: Collection[Suspect] = ()) -> Finding:
-        """By the words that have changed, and without text where those do not fit."""
+        """By the words that have changed, and without text where those do not fit.
+
+        An edit gives way to other steps if the hunk is not its own. Otherwise it stays, since a formatter may have run.
+        """
+        absent = [suspect for suspect in self._edits if self._is_absent_edit(suspect)]
+        unrelated = [suspect for suspect, edit in self._edits.items() if not edit.explains(hunk)]
+        for edits, least in ((absent, Evidence.ANYTHING), (unrelated, Evidence.MENTION)):
+            others = [suspect for suspect in self._suspects if suspect not in edits]
+            if edits and (finding := self._by_words(hunk, others, at_work)).evidence >= least:
+                return finding
+        return self._by_words(hunk, self._suspects, at_work)
+
+    def _by_words(self, hunk: Hunk, suspects: Sequence[Suspect], at_work: Collection[Suspect]) -> Finding:
         old = _words(line for line in self._old[hunk.start : hunk.end] if self._hashed(line) not in self._added)
         new = _words(line for line in hunk.new if self._hashed(line) not in self._removed)
         gained, gone = ({words.hashed([word]) for word in changed} for changed in (new - old, old - new))
@@ -240,7 +373,7 @@ class _Change:
                 standing = min(standing, Evidence.MENTION)
             return suspect, standing, anchors[suspect]
 
-        finding = _best(map(judged, self._suspects))
+        finding = _best(map(judged, suspects))
         match finding.suspects:
             # An empty file may be the middle of a write.
             case [only] if only.step.self_contained and hunk != Hunk(0, len(self._old), hunk.new[:0]):
@@ -281,6 +414,9 @@ def _explains_words(step: WritingStep, hunk: Hunk, gained: set[bytes], gone: set
     if step.is_literal:
         return bool(gained) and all(_hashed(line) in step.text for line in hunk.new)
     changed = gained or gone
+    if step.edit:
+        own_lines = step.edit.added if gained else step.edit.removed
+        return bool(changed) and all(word in own_lines for word in changed)
     return bool(changed) and all(word in step.text for word in changed)
 
 
@@ -292,28 +428,27 @@ def _words(lines: Iterable[bytes]) -> Counter[bytes]:
     return Counter(words.split(b"".join(lines)))
 
 
-def _run_lengths(lines: Sequence[bytes], text: bytes) -> list[int]:
-    """For each line, the number of words in the longest run of whole lines around it that ``text`` has; else 0."""
-    lengths = [0] * len(lines)
-    first, run, at = 0, b"", -1
-    for index, line in enumerate([*lines, None]):
-        if line is not None and run and (longer := _find_longer(text, run, line, at)) >= 0:
-            run, at = run + line, longer
-            continue
-        lengths[first:index] = [len(run) // words.WORD_BYTES] * (index - first)
-        at = text.find(line) if line else -1
-        first, run = index, line if line and at >= 0 else b""
-    return lengths
+def _best_quoting(quotes: Mapping[Suspect, _Quote], least_words: int) -> Finding | None:
+    """The steps that quote a line best. A short quote by a script that has written the file before is chance."""
+    telling = {}
+    for suspect, quote in quotes.items():
+        needed_words = _TELLING_WORDS if suspect.earlier is Earlier.WROTE_TEXT else least_words
+        if quote.words >= needed_words:
+            telling[suspect] = quote
+    if not telling:
+        return None
+    best = max(telling.values())
+    return Finding(tuple(suspect for suspect, quote in telling.items() if quote == best), Evidence.QUOTE)
 
 
-def _find_longer(text: bytes, run: bytes, line: bytes, at: int) -> int:
-    """Where ``text`` has ``run`` and then ``line``, or -1. It has ``run`` at ``at``, and not before."""
-    return at if text.startswith(line, at + len(run)) else text.find(run + line, at)
-
-
-def _quote(suspect: Suspect, length: int) -> Evidence:
-    is_chance = suspect.earlier is Earlier.WROTE_TEXT and length < _TELLING_WORDS
-    return Evidence.LEFTOVER if is_chance else Evidence.QUOTE
+def _with_ties_resolved(findings: Mapping[int, Finding | None]) -> dict[int, Finding | None]:
+    """A line that several agents quote equally well goes with the lines around it, if one of them has written those."""
+    resolved = dict(findings)
+    runs = [(finding, [*run]) for finding, run in groupby(findings, findings.__getitem__)]
+    for (above, _), (tied, indexes), (below, _) in zip(runs, runs[1:], runs[2:], strict=False):
+        if above and tied and above == below and set(above.suspects) < set(tied.suspects):
+            resolved.update(dict.fromkeys(indexes, above))
+    return resolved
 
 
 def _standing(suspect: Suspect) -> Evidence:

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution import evidence, generated_names, manifests
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Piece, Suspect
+from synapse_git.history.attribution.file_edits import Action
 from synapse_git.history.attribution.writing_steps import JobRole, Kind, Purpose, Reach, Scope, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Cause, Writer, Writers
 
@@ -63,6 +64,7 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     ``scope``: that of all its steps together. ``stashes``: the ids of the stash entries that it says it applies.
     ``ended``: when its end was reported, else 0. It stays open until its changes are recorded.
     ``unsynced``: the sync point before it has failed, so its files may also have earlier changes of the person.
+    ``edits_unasked``: nobody can decline its edits. If they fail halfway, no hook may report that.
     """
 
     id: str
@@ -81,6 +83,7 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     stashes: tuple[str, ...] = ()
     ended: float = 0.0
     unsynced: bool = False
+    edits_unasked: bool = False
 
     @property
     def may_stray(self) -> bool:
@@ -158,6 +161,14 @@ class Changed(NamedTuple):
         return os.path.relpath(self.path, self.worktree.root or "/")
 
 
+class _Party(NamedTuple):
+    """Equal for the findings that give the same writer."""
+
+    agents: tuple[str, ...]
+    is_doubtful: bool
+    needs_hook: bool
+
+
 class Inquiry:
     """Who made one change of one file. ``earlier``: what a step, given by its call and its number, did there before."""
 
@@ -172,7 +183,7 @@ class Inquiry:
         last_edit = max(edits, key=lambda call: (not call.follow_up, call.began), default=None)
         self._calls = {(call.agent, call.id): call for call in possible if call.reason != EDIT or call is last_edit}
         self._suspects = [
-            Suspect(call.agent, call.id, number, step, standing, earlier(call, number))
+            Suspect(call.agent, call.id, number, step, standing, earlier(call, number), call.running_since is None)
             for call in self._calls.values()
             for number, step in enumerate(_steps(call, changed.path))
             if (standing := _standing(step, call, changed))
@@ -185,7 +196,7 @@ class Inquiry:
         """Can the changed lines tell more than `whole`?"""
         only_an_edit = len(self._suspects) == 1 and self._suspects[0].step.kind is Kind.EDIT
         if only_an_edit and not self._ended:
-            return False
+            return self._may_have_failed_halfway(self._suspects[0])
         return any(suspect.has_text for suspect in self._suspects)
 
     def may_be_a_reset_or_pop(self, finding: Finding) -> bool:
@@ -203,9 +214,12 @@ class Inquiry:
     def whole(self) -> Finding:
         """Judge the change as one piece, without its text."""
         running = [suspect for suspect in self._suspects if not self._had_ended(suspect)]
-        if self._changed.is_deleted and not running:
-            return evidence.without_text(self._suspects)
-        return evidence.without_text(running)
+        if not self._changed.is_deleted:
+            return evidence.without_text(running)
+        finding = evidence.without_text(running or self._suspects)
+        edits = [suspect.step.edit for suspect in finding.suspects]
+        is_announced = any(edit and edit.action is Action.DELETES for edit in edits)
+        return finding._replace(is_found_edit=is_announced)
 
     def shares(self, old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[Finding, Sequence[bytes]]]:
         """For each writer its strongest finding, and the file after its lines and those of the writers before it."""
@@ -213,7 +227,7 @@ class Inquiry:
         if self._changed.clean:  # a script quotes the lines that it wrote, but somebody else has discarded them
             suspects = [suspect for suspect in suspects if not suspect.is_done]
         pieces = [self._unless_too_late(piece) for piece in evidence.pieces(old, new, suspects)]
-        strongest: dict[tuple[tuple[str, ...], bool], Finding] = {}
+        strongest: dict[_Party, Finding] = {}
         findings = sorted((piece.finding for piece in pieces), key=attrgetter("evidence"))
         for finding, _ in groupby(findings):  # most pieces of a file have the same one
             strongest[self._party(finding)] = finding
@@ -253,9 +267,17 @@ class Inquiry:
             return suspect.standing < Evidence.TARGET
         return self._calls[suspect.agent, suspect.call].unsynced
 
-    def _party(self, finding: Finding) -> tuple[tuple[str, ...], bool]:
-        """Equal for the findings that give the same writer."""
-        return finding.agents, bool(self._doubt_about(finding))
+    def _may_have_failed_halfway(self, suspect: Suspect) -> bool:
+        """Is it an edit that nobody can decline, and of which no hook has reported the end?"""
+        is_known_edit = suspect.step.edit is not None
+        return is_known_edit and suspect.may_not_have_run and self._calls[suspect.agent, suspect.call].edits_unasked
+
+    def _needs_no_hook(self, finding: Finding) -> bool:
+        """Are the lines an edit's own, even if no hook reports its end?"""
+        return finding.is_found_edit and all(map(self._may_have_failed_halfway, finding.suspects))
+
+    def _party(self, finding: Finding) -> _Party:
+        return _Party(finding.agents, bool(self._doubt_about(finding)), not self._needs_no_hook(finding))
 
     def _doubt_about_job(self, job: Job) -> str:
         """The job's name, unless it is meant to write the file. The person goes on working beside a server."""
@@ -348,9 +370,9 @@ class Inquiry:
         doubt = self._doubt_about(finding)
         is_sure = len(finding.agents) == 1 and (is_named or is_in_text) and not doubt
         confirmed = {call.agent for call in calls if call.running_since is not None}
-        has_run = confirmed.issuperset(finding.agents) or (
-            is_sure and is_in_text and finding.evidence is Evidence.QUOTE
-        )
+        is_quoted_by_script = is_in_text and finding.evidence is Evidence.QUOTE
+        is_proven = is_sure and (is_quoted_by_script or self._needs_no_hook(finding))
+        has_run = confirmed.issuperset(finding.agents) or is_proven
         seen = 0.0 if has_run else _time_within(self._changed, last)
         writer = Writer(finding.agents, "sure" if is_sure else "probably", seen, doubt=doubt)
         exact = is_named and all(call.exact for call in calls)

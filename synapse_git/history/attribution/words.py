@@ -16,6 +16,8 @@ _CODE_POINT = re.compile(rb"(?<!\\)\\++u([0-9A-Fa-f]{4})")
 _ESCAPE = re.compile(rb"(?<!\\)\\++[0-9A-Za-z]")
 # A name counts by its parts, since a script may replace only one of them.
 _WORD = re.compile(rb"[A-Z]?[a-z\x80-\xff]+|[A-Z]+(?![a-z])|[0-9]+")
+# Punctuation and operators, without the commas, semicolons and quotes that formatters change.
+_MARK = re.compile(rb"[!#$%&()*+\-./:<=>?@\[\]^_{|}~]")
 
 
 def split(text: bytes) -> list[bytes]:
@@ -30,3 +32,13 @@ def hashed(words: Iterable[bytes]) -> bytes:
     """`WORD_BYTES` for each word, in order. A run of words is in a text if its hashes are in the text's hashes."""
     hashes = [*map(crc32, words)]
     return struct.pack(f"<{len(hashes)}I", *hashes)
+
+
+def hashed_with_marks(text: bytes) -> bytes:
+    """The hashes of the words of ``text``, and after them those of its operators and brackets."""
+    return hashed([*split(text), *_MARK.findall(text)])
+
+
+def each_hash(hashes: bytes) -> list[bytes]:
+    """Split the result of `hashed` into the hashes of its words."""
+    return [hashes[at : at + WORD_BYTES] for at in range(0, len(hashes), WORD_BYTES)]

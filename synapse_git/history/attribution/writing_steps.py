@@ -9,6 +9,7 @@ import msgspec
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution import words
+from synapse_git.history.attribution.file_edits import FileEdit
 
 
 class Kind(StrEnum):
@@ -78,6 +79,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     ``is_literal``: it writes its text as it is, like ``echo``, and does not replace words within a line.
     ``name``: for messages, such as ``go build``.
     ``writes_once``: it changes each target at one moment, as ``mv`` does, and the call does not repeat it.
+    ``edit``: what an edit tool does to its one target; None if its arguments do not tell.
     """
 
     kind: Kind
@@ -93,6 +95,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     name: str = ""
     role: JobRole = JobRole.UNKNOWN
     writes_once: bool = False
+    edit: FileEdit | None = None
 
     def has_target(self, path: str, within: str = "") -> bool:
         """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""

@@ -14,7 +14,7 @@ from synapse_git.base import layout
 from synapse_git.base.files import open_file
 from synapse_git.history.attribution import words
 from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, Scope, WritingStep
-from synapse_hub.guard.calls.intent import purposes, script_text
+from synapse_hub.guard.calls.intent import edit_steps, purposes, script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.rules.commands import table
@@ -71,6 +71,12 @@ class _StepReader:
         if not intent.edits and not is_other_tool:
             return
         given = [*_strings(tool_input)]
+        is_readable = not is_other_tool and sum(map(len, given)) <= _MAX_CHARACTERS
+        if is_readable and (files := edit_steps.edited_files(intent, tool_input)):
+            for path, quoted, edit in files:
+                text = words.hashed(words.split(quoted.encode(errors="replace")))
+                yield WritingStep(Kind.EDIT, Reach.NAMED, text, _targets([path]), scope=Scope(), edit=edit)
+            return
         text, targets = self._hashed("\n".join(given)), _targets(intent.edits)
         if is_other_tool:
             tool, paths = Command([], intent.edit_directory), [path for path in given if path.startswith("/")]

@@ -5,11 +5,13 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
+from synapse_git.base.errors import CheckoutError
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.recording.by_git import carried_lines
 from synapse_git.history.storage import unrecorded_calls
@@ -80,6 +82,7 @@ class HistoryRecord:
             kind=call_kinds.of(intent),
             stashes=tuple(intent.stashes),
             unsynced=not synced_at and not intent.is_edit,
+            edits_unasked=event.edits_unasked,
         )
         for _, earlier in self._calls():  # the same input twice at once, without ids
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))
@@ -128,6 +131,8 @@ class HistoryRecord:
     def abandon(self, *, user_hooks_ran: bool) -> None:
         """No hook will report the end. Unless the call is known to have run, it wrote nothing.
 
+        The exception is an edit that nobody could decline. It keeps each file in which its whole change is found.
+
         ``user_hooks_ran``: the user's own hooks after an edit are done, so what they did to its files is the agent's.
         """
         for history, call in self._calls():
@@ -136,6 +141,9 @@ class HistoryRecord:
             elif call.running_since is not None:
                 _record_and_close(history, call, ())
             else:
+                if call.edits_unasked:
+                    with suppress(CheckoutError):  # the call must be closed anyway
+                        _sync_named_files(history, call)
                 history.calls.close(call)
 
     def _calls(self) -> list[tuple[RepositoryHistory, Call]]:
@@ -177,9 +185,7 @@ def _record_and_close(
     history.calls.put(call)
     try:
         if call.reason == EDIT:
-            for watched in history.checkouts():
-                if paths := relative(watched.root, named):
-                    watched.sync_files(paths)
+            _sync_named_files(history, call)
             # Once the hook has timed out, the user's hooks are over too, and the next change may be a save.
             if follow_ups and time.time() < call.ended + AGENT_CHECK_DEADLINE_SECONDS:
                 follow_up = Call(f"{call.id}+", call.agent, time.time(), EDIT, call.named, follow_up=True)
@@ -198,6 +204,13 @@ def _record_and_close(
     if call.reason != EDIT:
         file_clock.wait_until_past(time.time())  # a write right after the call must not look older
     return written
+
+
+def _sync_named_files(history: RepositoryHistory, call: Call) -> None:
+    named = [*map(os.fsdecode, call.named)]
+    for watched in history.checkouts():
+        if paths := relative(watched.root, named):
+            watched.sync_files(paths)
 
 
 def _sync_if_cheap(repositories: dict[RepositoryHistory, list[Checkout]]) -> None:

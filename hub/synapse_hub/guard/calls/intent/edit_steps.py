@@ -1,0 +1,78 @@
+"""The writing steps of an edit tool or a patch: one for each file, with what the tool adds and removes there."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.history.attribution import words
+from synapse_git.history.attribution.file_edits import Action, FileEdit
+from synapse_git.history.lines import line_matching
+from synapse_hub.guard.calls.intent import edit_preview
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.edit_preview import Overwrite, Replace
+
+
+class EditedFile(NamedTuple):
+    """``path``: absolute. ``quoted``: the tool's text for this file, with the context."""
+
+    path: str
+    quoted: str
+    edit: FileEdit
+
+
+def edited_files(intent: Intent, arguments: object) -> list[EditedFile] | None:
+    """Read what the tool does to each file of ``intent.edits``. None if its ``arguments`` do not tell."""
+    if sections := edit_preview.patch_sections(arguments):
+        files = _of_patch(sections, intent.edit_directory)
+        return files if {file.path for file in files} == set(intent.edits) else None
+    if len(intent.edits) != 1:
+        return None
+    steps = edit_preview.steps(arguments, lambda _: True) or ()
+    if len(steps) == 1 and isinstance(steps[0], Overwrite):
+        return [_edited(intent.edits[0], Action.OVERWRITES, [Replace("", steps[0].content)])]
+    replacements = [step for step in steps if isinstance(step, Replace) and step.old]
+    if not steps or len(replacements) < len(steps):
+        return None
+    return [_edited(intent.edits[0], Action.REPLACES, replacements)]
+
+
+def _of_patch(sections: Sequence[edit_preview.PatchSection], directory: str) -> list[EditedFile]:
+    actions: dict[str, Action] = {}
+    hunks = defaultdict[str, list[Replace]](list)
+    for section in sections:
+        path = _absolute(section.path, directory)
+        if section.moved_to and (destination := _absolute(section.moved_to, directory)) != path:
+            actions[path] = Action.DELETES
+            path = destination
+            actions[path] = Action.RECEIVES
+        elif section.verb == "Update":
+            actions.setdefault(path, Action.REPLACES)
+        else:
+            actions[path] = Action.OVERWRITES if section.verb == "Add" else Action.DELETES
+        hunks[path] += section.hunks
+    return [_edited(path, action, hunks[path]) for path, action in actions.items()]
+
+
+def _absolute(path: str, directory: str) -> str:
+    return os.path.normpath(os.path.join(directory, os.path.expanduser(path)))
+
+
+def _edited(path: str, action: Action, replacements: Sequence[Replace]) -> EditedFile:
+    added: list[bytes] = []
+    removed: list[bytes] = []
+    for replacement in replacements:
+        old, new = _lines(replacement.old), _lines(replacement.new)
+        for hunk in line_matching.hunks(old, new):
+            added += hunk.new
+            removed += old[hunk.start : hunk.end]
+    quoted = "\n".join(text for replacement in replacements for text in replacement)
+    edit = FileEdit(action, words.hashed_with_marks(b"".join(added)), words.hashed_with_marks(b"".join(removed)))
+    return EditedFile(path, quoted, edit)
+
+
+def _lines(text: str) -> list[bytes]:
+    """Each with a line end, since a quoted line may lack it on one side only."""
+    return [line + b"\n" for line in text.encode(errors="replace").splitlines()]

@@ -1,0 +1,63 @@
+"""Codex runs no hook after a patch that fails, also if it has written some of its files."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+PATCH = """\
+*** Begin Patch
+*** Update File: src/a.py
+@@
++limit = rate_for(customer)
++log_the_limit(limit)
+*** Add File: new.py
++import limits
+*** Delete File: old.py
+*** Update File: src/b.py
+@@
+-no such line
++other
+*** End Patch
+"""
+WRITES = (
+    "printf 'limit = rate_for(customer)\\nlog_the_limit(limit)\\n' >>src/a.py; echo import limits >new.py; rm old.py"
+)
+
+
+@pytest.fixture
+def codex(box):
+    box.cwd = box.init()
+    box.done("sh", "-ec", "echo unused = 1 >old.py; git add .; git commit -qm old")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "codex")
+    agent = SimulatedAgent.started(box, program="codex")
+    agent.event("UserPromptSubmit", prompt="add a limit", turn_id="1")
+    return agent
+
+
+def fail(codex, script, mode="bypassPermissions"):
+    assert codex.begin("apply_patch", {"command": PATCH}, turn_id="1", permission_mode=mode).ok
+    codex.box.done("sh", "-ec", script)
+    codex.event("Stop", turn_id="1")
+
+
+def files_of(box, writer):
+    headers = [line for line in box.done("synapse-git", "diff", writer).splitlines() if line.startswith("diff --git")]
+    return sorted(header.rpartition(" b/")[2] for header in headers)
+
+
+def test_a_failed_patch_keeps_the_files_that_it_has_written(box, codex):
+    fail(codex, WRITES)
+    assert files_of(box, codex.name) == ["new.py", "old.py", "src/a.py"]
+    box.done("synapse-git", "undo", codex.name)
+    assert box.done("git", "status", "--short", "--", "src", "new.py", "old.py") == ""
+
+
+def test_what_the_person_could_have_declined_and_typed_is_theirs(box, codex):
+    fail(codex, WRITES, mode="default")
+    assert files_of(box, "you") == ["new.py", "old.py", "src/a.py"]
+
+
+def test_one_line_of_a_failed_patch_is_the_persons(box, codex):
+    fail(codex, "echo 'limit = rate_for(customer)' >>src/a.py")
+    assert files_of(box, "you") == ["src/a.py"]
