@@ -1,0 +1,50 @@
+"""Find the lines that a partial commit leaves out of the middle of its writers' own new lines."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+from synapse_git.changes.commit.committing import Part
+from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
+
+
+class EnclosedLines(NamedTuple):
+    """Adjacent lines of other writers. ``number``, ``text``: of the first with words, in the worktree's file."""
+
+    path: str
+    number: int
+    text: bytes
+    size: int
+    writers: Writers
+
+
+def find(parts: Sequence[Part], chosen: Chosen) -> list[EnclosedLines]:
+    """List what ``parts`` leave out directly between two new lines of the ``chosen`` writers."""
+    found: list[EnclosedLines] = []
+    for part in parts:
+        if part.partial:
+            found += _in_file(part.file.path, part.file.owned.lines or (), chosen)
+    return found
+
+
+def _in_file(path: str, lines: Sequence[Line], chosen: Chosen) -> Iterator[EnclosedLines]:
+    present = [line for line in lines if not line.removed_by]
+
+    def is_left_out(index: int) -> bool:
+        return bool(present[index].added_by) and not any(map(chosen, present[index].added_by))
+
+    for is_others, group in groupby(range(len(present)), is_left_out):
+        run = list(group)
+        above, below = run[0] - 1, run[-1] + 1
+        if not is_others or above < 0 or below == len(present):
+            continue
+        with_words = [index for index in run if is_significant(present[index].text)]
+        writers = NOBODY.union(*(present[index].added_by for index in run))
+        is_enclosed = bool(present[above].added_by and present[below].added_by)
+        is_by_git = any(writer.how == "git" for writer in writers)
+        if with_words and is_enclosed and not is_by_git:
+            yield EnclosedLines(path, with_words[0] + 1, present[with_words[0]].text, len(run), writers)

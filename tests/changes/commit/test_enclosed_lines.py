@@ -1,0 +1,47 @@
+"""A commit names the lines that it leaves out between an agent's own."""
+
+import pytest
+
+from tests.changes.recorded import Recorded, numbered
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+
+NOTES = "first by ana\n\nsecond by ana\n"
+
+
+@pytest.fixture
+def shared(box):
+    made = Recorded(box, {"my notes": numbered()})
+    made.edit("ana", "my notes", "line 2\n", f"line 2\n{NOTES}")
+    return made
+
+
+def test_the_line_is_quoted_and_the_printed_command_adds_it(box):
+    box.cwd = box.init()
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude")
+    first, second = (SimulatedAgent.started(box, route=OwnProcess) for _ in range(2))
+    first.write("my notes", NOTES)
+    second.edit("my notes", "first by ana\n", "first by ana\nin the middle\n")
+    for agent in (first, second):
+        agent.event("Stop")
+
+    told = box.synapse("commit", "-qm", "notes", "--of", first.name)
+    assert told.code == 0 and "my notes:2: in the middle" in told.err, told.text
+    assert box.done("git", "show", "HEAD:my notes") == NOTES
+
+    box.done("sh", "-c", told.err[told.err.index("synapse-git adopt") :].splitlines()[0])
+    assert "in the middle" in box.done("git", "show", "HEAD:my notes")
+    assert box.done("git", "log", "--format=%s").count("notes") == 1
+
+
+def test_json_lists_the_line(box, shared):
+    shared.edit("ben", "my notes", "first by ana\n", "first by ana\nin the middle\n")
+    answer = box.synapse("commit", "-m", "notes", "--of", "ana", "--json").json()
+    assert answer["enclosed"] == [{"path": "my notes", "line": 4, "writers": ["ben"]}]
+
+
+def test_a_line_at_the_edge_of_the_agents_block_is_not_named(box, shared):
+    shared.edit("ben", "my notes", "second by ana\n", "second by ana\nbelow\n")
+    told = box.synapse("commit", "-qm", "notes", "--of", "ana")
+    assert told.code == 0 and "between" not in told.text
