@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -14,10 +14,11 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import revealed_files
+from synapse_git.history.recording.by_git import carried_lines
 from synapse_git.history.recording.calls import Calls
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.history.recording.recorder import Cause, Recorder
+from synapse_git.history.recording.recorder import Cause, Change, Recorder
 from synapse_git.history.recovery import dropped_stashes, stash_losses
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.store import Store
@@ -114,6 +115,14 @@ class RepositoryHistory:
                 with suppress(CheckoutError):  # a broken submodule must not spoil every turn, and `status` names it
                     watched.finish_recording(call.ended)
 
+    def record_arrivals(self) -> None:
+        """Before a removal by the person is reported, record the other worktrees. The lines may have moved there."""
+        removals = [stored for stored in self.store.unreported_removals() if not stored.entry.writer.agents]
+        for watched in self.checkouts():
+            if watched.is_live and any(stored.worktree != watched.recorder.id for stored in removals):
+                with suppress(CheckoutError):  # then the loss is reported
+                    watched.sync()
+
     def _close_orphaned_calls(self) -> None:
         every = self.checkouts()
         if every and all(watched.synced_at or watched.problem for watched in every):
@@ -194,9 +203,13 @@ class RepositoryHistory:
         """Notice which background jobs have ended."""
         self.calls.poll_jobs()
 
-    def after_recording(self, began: float) -> None:
-        """Correct the writers of a pass for the calls that were confirmed or closed during it."""
+    def after_recording(self, checkout: WatchedCheckout, began: float, changes: Sequence[Change]) -> None:
+        """Correct the writers of a pass: for calls that were decided during it, and for lines from other worktrees."""
         self.calls.settle_decided_since(began)
+        paths = {change.path for change in changes if not change.entry.writer.agents}
+        worktrees = [watched.recorder.id for watched in self.checkouts()]
+        if paths and len(worktrees) > 1:
+            carried_lines.follow_person(self.store, worktrees, paths, checkout.recorder.tree.objects)
 
     def publish(self, checkout: WatchedCheckout) -> bool:
         """Pass on what was recorded. False if that has to wait."""

@@ -104,7 +104,7 @@ class Entries:
             lost = []
         if not survival and self._others.is_outward_link(one.path, old):
             lost = []
-        if _matters(lost) and self._others.has_a_twin(one.path, old, entry.writer):
+        if _matters(lost) and self._others.has_a_twin(one.path, old, entry.writer, one.changed_at):
             lost = []
         if survival and _matters(lost):
             lost = survival.not_committed(one.path, lost, draft.base, old.since, draft.old.whole)

@@ -319,3 +319,39 @@ def test_a_save_during_a_declined_edit_is_the_users_while_another_call_runs(here
     here.history.calls.close(declined)
     here.end(running)
     assert here.added("src/a.py") == {"by_hand": [""]}
+
+
+@pytest.mark.parametrize(
+    "order",
+    [
+        "stash away apply home drop",
+        "stash apply away home drop",
+        "stash apply home away",
+        "stash apply home away drop",
+        "stash apply home drop away",
+        "stash apply drop home away",
+        "stash apply drop away home",
+        "stash apply drop away report",
+    ],
+)
+def test_lines_that_the_person_stashes_in_one_worktree_and_applies_in_another_keep_their_writer(here, order):
+    here.sh("git worktree add -q ../away")
+    away = here.history.checkout(checkout.find(str(here.box.cwd.parent / "away"), here.box.env))
+    away.sync(thorough=True)
+    call = here.begin("ana")
+    here.sh("cd ../away; echo from_ana >>src/a.py; echo probe >new.txt")
+    away.sync(thorough=True)
+    here.end(call)
+    steps = {
+        "stash": lambda: here.sh("git -C ../away stash -qu"),
+        "apply": lambda: here.sh("git stash apply -q"),
+        "drop": lambda: here.sh("git stash drop -q"),
+        "away": lambda: away.sync(thorough=True),
+        "home": lambda: here.checkout.sync(thorough=True),
+        "report": here.history.record_arrivals,
+    }
+    for step in order.split():
+        steps[step]()
+    assert (here.added("src/a.py"), here.added("new.txt")) == ({"from_ana": ["ana"]}, {"probe": ["ana"]})
+    here.sync()
+    assert here.losses() == []

@@ -16,13 +16,15 @@ from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.by_git import git_moves
+from synapse_git.history.recording.checkout.stashes import read_commit
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.recording.losses.other_files import CARRIED_WITHIN_S, SAME_COMMAND_S
 from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import file_owners, turns
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Entry, FileState
-from synapse_git.history.storage.store import Store, Stored
+from synapse_git.history.storage.store import Status, Store, Stored
+from synapse_git.repo.git_objects import GitObjects
 
 _MAX_ARRIVALS = 10
 (_FRESH_WRITER,) = FRESH
@@ -44,6 +46,43 @@ def follow_call(store: Store, worktrees: Collection[int], agent: str, began: flo
                 follow(store, stored, worktrees)
 
 
+def follow_person(store: Store, worktrees: Collection[int], paths: Collection[str], objects: GitObjects) -> None:
+    """Match what the person has just taken out of ``paths`` or brought into them. Raises: CheckoutError.
+
+    No hook orders the person's commands, so the arrival may be on record before the departure.
+    """
+    for stored in store.unreported_removals():
+        if stored.path in paths and not stored.entry.writer.agents:
+            follow(store, stored, worktrees)
+    for worktree in store.stashes_with_work():
+        for stored in store.stashed_removals(worktree):
+            entry = stored.entry
+            if stored.path not in paths or entry.writer.agents or entry.lost or entry.undone:
+                continue
+            if stash := read_commit(objects, entry.stash):
+                _follow_stashed(store, stored, worktrees, stash.at)
+
+
+def _follow_stashed(store: Store, departure: Stored, worktrees: Collection[int], stashed_at: float) -> None:
+    """Give the stashed lines their writers in a worktree whose pass ran too early to know of them."""
+    entry = departure.entry
+    with store.transaction():
+        for worktree in set(worktrees) - {departure.worktree}:
+            state = store.file(worktree, departure.path)
+            latest = store.latest_entries_of(worktree, departure.path, _MAX_ARRIVALS)
+            arrivals = [stored for stored in reversed(latest) if _may_be_early_pop(entry, stored.entry, stashed_at)]
+            if state is None or not arrivals:
+                continue
+            if handover := _match(store, state, entry.stashed, entry.stashed, arrivals, latest[0]):
+                _hand_over(store, worktree, departure.path, state, handover)
+                store.set_status([departure.id], Status.CLOSED)
+                return
+
+
+def _may_be_early_pop(departure: Entry, arrival: Entry, stashed_at: float) -> bool:
+    return not arrival.writer.agents and stashed_at <= arrival.at < departure.at + SAME_COMMAND_S
+
+
 def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
     """If all that ``departure`` took has arrived in one of ``worktrees``, close it. Raises: HistoryError."""
     entry = departure.entry
@@ -62,13 +101,17 @@ def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
                 continue
             closed = replace(entry, lost=(), removal=False)
             if all(arrival.entry.reason != EDIT for arrival, _ in handover.pops):  # typed lines are their typist's
-                store.put_file(worktree, departure.path, replace(state, ownership=handover.ownership))
-                for arrival, lines in handover.pops:
-                    _mark_as_pop(store, arrival, lines)
+                _hand_over(store, worktree, departure.path, state, handover)
                 closed = replace(closed, moved="stash", discarded_by_move=False)
             store.put_entry(departure.worktree, departure.path, closed, replaces=departure.id)
             return True
     return False
+
+
+def _hand_over(store: Store, worktree: int, path: str, state: FileState, handover: _Handover) -> None:
+    store.put_file(worktree, path, replace(state, ownership=handover.ownership))
+    for arrival, lines in handover.pops:
+        _mark_as_pop(store, arrival, lines)
 
 
 def _is_of_this_turn(store: Store, departure: Stored, hunk: Undone) -> bool:

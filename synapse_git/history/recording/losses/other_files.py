@@ -36,10 +36,11 @@ class OtherFiles:
         self._worktree = worktree
         self._changing = changing
 
-    def has_a_twin(self, path: str, state: FileState, by: Writer) -> bool:
+    def has_a_twin(self, path: str, state: FileState, by: Writer, removed_at: float) -> bool:
         """Is the content still in a copy, in any worktree: one with the file's name in its own, or that ``by`` made?
 
         Any other file with the same content is a coincidence, and nobody would look for the lost one there.
+        ``removed_at``: when the file lost that content, in Unix seconds.
         """
         for number, name in self._with_same_content(state.copy):
             if (number, name) == (self._worktree, path):
@@ -51,7 +52,7 @@ class OtherFiles:
                 continue
             if not twin or (twin.pending and not state.copy.fingerprint) or found.st_ctime_ns != twin.stamp.changed_ns:
                 continue
-            if name == path and _is_carried(state, twin, by):
+            if name == path and _is_carried(state, twin, by, found.st_ctime - removed_at):
                 continue  # `carried_lines` gives the copy to its writers, and needs the loss for that
             is_namesake = os.path.basename(path) in os.path.basename(name)
             if is_namesake or any(map(by.overlaps, twin.ownership.owners)):
@@ -117,11 +118,18 @@ class OtherFiles:
         return state.ownership.with_text(recorded_content(state, self._store.blobs).texts).lines or ()
 
 
-def _is_carried(original: FileState, twin: FileState, by: Writer) -> bool:
-    """Has an agent just copied others' work?"""
+def _is_carried(original: FileState, twin: FileState, by: Writer, written_later_s: float) -> bool:
+    """Has an agent just copied others' work, or has the person moved an agent's, as by a stash and its pop?
+
+    ``written_later_s``: how long after the original's removal the twin was written; negative if before.
+    """
+    if not by.agents:
+        has_agents_lines = any(owner.agents for owner in original.ownership.owners)
+        is_new_and_persons = written_later_s > -SAME_COMMAND_S and twin.ownership.owners == {PERSON}
+        return has_agents_lines and is_new_and_persons and not original.ignored
     is_others = not any(map(by.overlaps, original.ownership.owners))
     # What a call writes in a worktree that it has just made may count as the person's.
     has_just_arrived = twin.ownership.owners == {PERSON} and twin.since > time.time() - SAME_COMMAND_S / 2
     is_by_carrier = has_just_arrived or all(owner.agents == by.agents for owner in twin.ownership.owners)
     is_recent = twin.copy.at > time.time() - CARRIED_WITHIN_S / 2  # with room for the rest of the call
-    return bool(by.agents) and is_others and is_by_carrier and is_recent and not original.ignored
+    return is_others and is_by_carrier and is_recent and not original.ignored
