@@ -18,7 +18,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from synapse_hub.guard.dialects import dialect_of
-from tests.real_agents import typed_words
+from tests.real_agents import overlap, typed_words
 from tests.real_agents.model import Call, Model
 from tests.real_agents.programs import PROGRAMS, Program
 from tests.support.box import Box
@@ -218,14 +218,17 @@ def _cell(found: bool | float | None) -> str:
 
 
 def main(folder: Path, names: list[str]) -> int:
-    """``--install`` among ``names``: fetch the programs, and no more."""
-    only_install = "--install" in names
-    names = [name for name in names if name != "--install"] or list(PROGRAMS)
+    """Among ``names``, ``--install`` only fetches the programs, and ``--overlap`` runs only that trial."""
+    only_install, only_overlap = "--install" in names, "--overlap" in names
+    names = [name for name in names if name not in ("--install", "--overlap")] or list(PROGRAMS)
+    if only_overlap:
+        names = list(overlap.AGENTS)
     executables = {name: install(folder, PROGRAMS[name]) for name in names}
     if only_install:
         return 0
-    found = dict[str, dict[str, bool | float]]()
-    for name, executable in executables.items():
+    found: dict[str, dict[str, bool | float]] = {name: {} for name in names}
+    for name in [] if only_overlap else names:
+        executable = executables[name]
         with tempfile.TemporaryDirectory(prefix="agents-", ignore_cleanup_errors=True) as root:
             with Box(Path(root, "user")) as box, Box(Path(root, "colleague")) as colleague:
                 found[name] = look(PROGRAMS[name], executable, box, colleague)
@@ -233,6 +236,10 @@ def main(folder: Path, names: list[str]) -> int:
                 with Box(Path(root, "typist")) as box:
                     found[name] |= typed_words.check(PROGRAMS[name], executable, box)
         print(f"{name}: {'well' if all(found[name].values()) else 'not all is well'}", file=sys.stderr)
+    if set(overlap.AGENTS) <= set(names):
+        with tempfile.TemporaryDirectory(prefix="agents-", ignore_cleanup_errors=True) as root, Box(Path(root)) as box:
+            for name, is_right in overlap.check(executables, box).items():
+                found[name][overlap.ROW] = is_right
     rows = dict.fromkeys(row for results in found.values() for row in results)
     print("| an agent | " + " | ".join(found) + " |\n|---" + "|---" * len(found) + "|")
     for row in rows:

@@ -34,10 +34,14 @@ class Model:
     ``heard``: by script, what came of each call. ``prompts``: whatever agents said in requests with tools.
     ``requests``: how many answers were asked for, titles and summaries included.
     ``may_finish``: while it is cleared, the last answer of a turn is held back.
+    ``before_call``: gets a script's name and a call's number before that call is sent, and may delay it.
     """
 
-    def __init__(self, scripts: Mapping[str, Sequence[Call]]) -> None:
+    def __init__(
+        self, scripts: Mapping[str, Sequence[Call]], before_call: Callable[[str, int], None] = lambda *_: None
+    ) -> None:
         self._scripts = scripts
+        self._before_call = before_call
         self._numbers = itertools.count(1)
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), type("Handler", (_Handler,), {"model": self}))
         self.url = f"http://127.0.0.1:{self._server.server_port}"
@@ -80,6 +84,7 @@ class Model:
         self.prompts.append(text)
         if len(results) > len(self.heard[name]):
             self.heard[name] = results
+        self._before_call(name, len(results))
         script = self._scripts[name]
         return script[len(results)] if len(results) < len(script) else None
 
