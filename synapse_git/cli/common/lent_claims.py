@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from synapse_git.agents import agent_names, run_variables
 from synapse_git.base import repo_paths
@@ -21,24 +22,68 @@ def act_for_task(context: Context, task: str) -> None:
             return
 
 
-def task_to_extend(context: Context, task: str, wanted: Sequence[str]) -> str:
-    """Find the lent task that a `claim` names or overlaps, and go on as its holder. '' if there is none.
+class ClaimRequest(NamedTuple):
+    """What `claim` asks for. ``paths``: empty for everything. ``name``: what is claimed instead of files."""
 
-    A claim under the caller's own name would wait for its own run. So the paths are added to that task.
+    task: str | None
+    paths: tuple[str, ...]
+    add: bool
+    name: str | None = None
+
+
+def fit_into_run(context: Context, request: ClaimRequest) -> ClaimRequest:
+    """Change a worker's request, or whom it acts as, so that its own run is not in the way.
+
+    Without a task, the paths join the lent task that they overlap. A task that is named is a task of its own.
     """
-    wanted = wanted or [repo_paths.ROOT]
-    for claim in _lent(context):
-        counts_here = claim["worktree"] in ("", context.checkout.tree())
-        overlaps = counts_here and any(_overlaps(claim, path) for path in wanted)
-        if overlaps or claim["task_id"] == task:
+    lent = _lent(context)
+    for claim in lent:
+        if claim["task_id"] == request.task:
             _act_as_holder(context, claim)
-            return str(claim["task_id"])
-    return ""
+            return request._replace(add=request.add or "process" in claim)
+    in_the_way = [claim for claim in lent if _overlaps(context, claim, request.paths)]
+    if not in_the_way:
+        return request
+    first = in_the_way[0]
+    if not request.task:
+        _act_as_holder(context, first)
+        return request._replace(task=first["task_id"], add=True)
+    if _can_claim_as(context, first["owner"], request):
+        _act_as_holder(context, first)
+        return request
+    if not request.paths:
+        return request
+    rest = tuple(path for path in request.paths if not any(_covers(claim, path) for claim in in_the_way))
+    if rest:
+        return request._replace(paths=rest)
+    # The run holds all of the paths. A claim cannot be empty, so the task holds its own name.
+    return request._replace(paths=repo_paths.declare([request.task]), name=request.task)
 
 
 def act_for_paths(context: Context, paths: Sequence[str]) -> None:
     """If a lent claim overlaps one of ``paths``, go on as its holder. For a command that changes nothing."""
-    task_to_extend(context, "", paths)
+    for claim in _lent(context):
+        if _overlaps(context, claim, paths):
+            _act_as_holder(context, claim)
+            return
+
+
+def tasks_of_run(context: Context) -> list[Claim]:
+    """List the tasks that were claimed here under the name of the caller's run. The caller may release them."""
+    here = context.checkout_if_any
+    tasks = [claim for claim in _lent(context) if "process" not in claim]
+    return [claim for claim in tasks if here is None or claim["worktree"] in ("", here.tree())]
+
+
+def _can_claim_as(context: Context, holder: str, request: ClaimRequest) -> bool:
+    """Would a new task of ``holder`` be lent to the caller, and not meet one of the caller's own claims?"""
+    session = agent_names.record_of(context.agent, context.hub)
+    if not session.may_use(holder, ""):
+        return False
+    for claim in hub_client.claims(context.hub, agent=context.agent, namespace=context.checkout.namespace()):
+        if claim["task_id"] == request.task or _overlaps(context, claim, request.paths):
+            return False
+    return True
 
 
 def _lent(context: Context) -> list[Claim]:
@@ -54,8 +99,16 @@ def _lent(context: Context) -> list[Claim]:
     return lent
 
 
-def _overlaps(claim: Claim, path: str) -> bool:
-    return any(repo_paths.covers(held, path) or repo_paths.covers(path, held) for held in claiming.paths_of(claim))
+def _overlaps(context: Context, claim: Claim, paths: Sequence[str]) -> bool:
+    """Does the claim hold a part of ``paths`` in this checkout? No path stands for all."""
+    if claim["worktree"] not in ("", context.checkout.tree()):
+        return False
+    wanted = paths or [repo_paths.ROOT]
+    return any(repo_paths.overlap(held, path) for held in claiming.paths_of(claim) for path in wanted)
+
+
+def _covers(claim: Claim, path: str) -> bool:
+    return any(repo_paths.covers(held, path) for held in claiming.paths_of(claim))
 
 
 def _act_as_holder(context: Context, claim: Claim) -> None:

@@ -101,3 +101,24 @@ def test_a_worker_reads_its_runs_mail_whole_and_a_message_to_everyone_once(box, 
         assert "THE END" not in told
         advice = told.partition("The whole message: ")[2].splitlines()[0]
         assert "THE END" in agent.run(advice).result.out
+
+
+def held(box):
+    return {claim["task_id"]: claim["paths"] for claim in box.synapse("status", "--json").json()["claims"]}
+
+
+@pytest.mark.parametrize(
+    ("started_by_agent", "typed", "granted"),
+    [(False, "src/a.py docs", ["docs", "src/a.py"]), (True, "src/a.py docs", ["docs"]), (True, "src/a.py", ["mine"])],
+)
+def test_a_task_that_a_worker_names_is_a_task_of_its_own(box, worker, claude, started_by_agent, typed, granted):
+    starter_env = claude("starter").shell_env if started_by_agent else None
+    with holding(box, "-t", "job", "src", env=starter_env) as env:
+        agent = worker(env)
+        agent.run(f"synapse-git claim {typed} -t mine")
+        assert (held(box)["job"], held(box)["mine"]) == (["src"], granted)
+        agent.write("src/a.py")
+        agent.write("docs/new.txt")
+        agent.run("synapse-git release -t mine")
+        assert "mine" not in held(box)
+        assert held(box)["job"] == ["src"]
