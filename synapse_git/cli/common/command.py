@@ -10,7 +10,7 @@ import click
 
 from synapse_git.base import durations
 from synapse_git.base.errors import Refused, SynapseError, UsageError
-from synapse_git.cli.common import path_display
+from synapse_git.cli.common import path_display, typos
 from synapse_git.client import hub_client
 
 
@@ -119,6 +119,20 @@ class Group(click.Group):
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's
         return list(self.commands)  # in the order in which they are written
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Suggest a command only for a typo. click would answer `reinstall` with `uninstall`."""
+        try:
+            return super().resolve_command(ctx, args)
+        except click.NoSuchCommand as unknown:
+            name = unknown.command_name
+            if meant := typos.corrected(name, self.commands):
+                advice = f"Did you mean {meant!r}?"
+            else:
+                advice = f"Choose one of: {', '.join(self.commands)}"
+            raise click.NoSuchCommand(name, f"there is no command {name!r}. {advice}", ctx=ctx) from None
 
 
 def command(name: str | None = None, **settings: Any) -> Callable[[Callable[..., int | None]], Command]:
