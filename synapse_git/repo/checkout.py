@@ -18,6 +18,7 @@ from synapse_git.repo.settings import NAMESPACE, boolean
 _LONGEST = 8192
 _MAX_CONFIG_BYTES = 65_536
 _LANDING = "synapse.land."
+_BARE = re.compile(rb"(?im)^\s*bare\s*=\s*true\s*$")
 
 _FindId = Callable[[str, str], str]
 
@@ -369,9 +370,22 @@ def work_tree(git_dir: str, env: Mapping[str, str]) -> str:
         found = linked(git_dir)
     except OSError:
         configured = _configured_work_tree(git_dir, env)
-        usual = os.path.dirname(git_dir) if os.path.basename(git_dir) == ".git" else git_dir
-        found = os.path.normpath(os.path.join(git_dir, configured)) if configured else usual
+        if configured:
+            found = os.path.normpath(os.path.join(git_dir, configured))
+        elif os.path.basename(git_dir) == ".git" and not _is_bare(git_dir):
+            found = os.path.dirname(git_dir)
+        else:
+            found = git_dir
     return found if os.path.isdir(found) else git_dir
+
+
+def _is_bare(git_dir: str) -> bool:
+    """Is ``core.bare`` set, as `git clone --bare` writes it? With sparse worktrees, Git moves it to the second file."""
+    for name in ("config", "config.worktree"):
+        with suppress(OSError):
+            if _BARE.search(files.read(f"{git_dir}/{name}", _MAX_CONFIG_BYTES)):
+                return True
+    return False
 
 
 def _configured_work_tree(git_dir: str, env: Mapping[str, str]) -> str:

@@ -52,3 +52,23 @@ def test_the_advice_after_a_conflict_can_be_pasted_where_land_ran(project):
     project.commit("echo main >src/a.py")
     project.sh(f"{project.outcome('one')['fix'].partition('again: ')[2]} || true")
     assert "UU src/a.py" in project.status(one)
+
+
+def test_a_bare_clone_in_dot_git_needs_no_worktree_for_main(project):
+    project.sh("git clone -q --bare . ../bare/.git; git -C ../bare worktree add -q one")
+    one = project.root.parent / "bare/one"
+    project.sh("synapse-git install; echo >one.txt; git add one.txt; git commit -qm one", one)
+    landed = project.land(cwd=one)
+    assert landed.code == 0, landed.text
+    assert project.sh("git rev-parse main", one) == project.sh("git rev-parse HEAD", one)
+    assert not (one.parent / "one.txt").exists()
+
+
+def test_the_checkout_of_a_separate_git_dir_moves_with_main_once_the_hub_knows_it(project):
+    project.sh("git clone -q --separate-git-dir ../store . ../apart; git -C ../apart worktree add -q ../one")
+    apart, one = project.root.parent / "apart", project.root.parent / "one"
+    project.sh("synapse-git install; echo >one.txt; git add one.txt; git commit -qm one", one)
+    project.sh(project.outcome(cwd=one)["fix"].partition("land again: ")[2], apart)
+    assert project.outcome(cwd=one)["status"] == "landed"
+    assert (apart / "one.txt").exists()
+    assert project.status(apart) == "## main...origin/main [ahead 1]"

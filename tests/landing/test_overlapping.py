@@ -118,10 +118,16 @@ def crash_a_merge(project, one):
 
 def test_after_a_crash_land_says_how_to_return_to_the_branch(project, one):
     crash_a_merge(project, one)
-    project.sh(re.search("one has not landed.*land again: (.*)", project.land(cwd=one).err)[1])
+    assert project.outcome("--dry-run", cwd=one)["status"] == "failed"
+    assert project.outcome(cwd=one)["status"] == "failed"
+    project.branch("two")
+    assert project.outcome("two", "--merge")["status"] == "landed"
+    refused = project.outcome(cwd=one)
+    assert (refused["branch"], refused["status"]) == ("one", "failed")
+    project.sh(refused["fix"].partition("land again: ")[2])
     again = project.land(cwd=one)
     assert again.code == 0 and "warning" not in again.text
-    assert project.files() == {"one.txt", "moved.txt"}
+    assert project.files() == {"one.txt", "two.txt", "moved.txt"}
 
 
 def test_a_crash_does_not_hide_later_work_on_the_detached_head(project, one):

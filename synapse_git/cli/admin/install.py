@@ -106,10 +106,9 @@ def in_submodules_too(context: Context, here: Checkout, act: Callable[..., dict[
 
 
 def _roots(context: Context, here: Checkout) -> dict[str, None]:
-    roots = dict.fromkeys([here.root, *checkout.all_of(here.root, context.env)])
-    if here.git_dir != here.root:
-        roots.pop(here.git_dir, None)  # Git lists a separate git dir in the place of its worktree
-    return roots
+    # Git lists a separate git dir in the place of its worktree.
+    listed = [root for root in checkout.all_of(here.root, context.env) if root != here.common_dir]
+    return dict.fromkeys([here.root, *listed])
 
 
 def places(here: Checkout, report: dict[str, Any]) -> str:

@@ -14,7 +14,7 @@ from synapse_git.cli.worktrees.options import complete_branches, complete_refs
 from synapse_git.landing import selection, turn
 from synapse_git.landing.destinations import forges, proposal
 from synapse_git.landing.destinations.local_main import LocalMain
-from synapse_git.landing.model import branches
+from synapse_git.landing.model import branches, first_checkout
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import Status
@@ -76,6 +76,7 @@ def land(
     for warning in guard_settings.of(here).warnings:  # it refuses invalid settings
         output.message(warning)
     by_pr = _defaults_to_pr(here) if pr is None else pr
+    first_checkout.locate(context)
     known = branches.read(here)
     if not by_pr and (draft or title is not None or body_file is not None):
         raise UsageError("--draft, --title and --body-file are for a pull request. Add --pr")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing.model import heads
+from synapse_git.landing.model import first_checkout, heads
 from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, reflogs, refs
 from synapse_git.repo.branch_refs import Ref
@@ -75,9 +75,9 @@ def worktrees_of(here: Checkout, branch: Branch) -> list[str]:
     if branch.is_detached:
         return [branch.root]
     checkouts = git_dirs(here.common_dir)
-    is_bare = git.output(here.common_dir, "config", "--bool", "core.bare", ok=(0, 1)) == "true"
+    is_bare = first_checkout.is_bare(here.common_dir)
     if here.common_dir not in checkouts.values() and not is_bare:  # a separate git dir does not name its checkout
-        checkouts[_files_of(os.path.realpath(here.common_dir), here)] = here.common_dir
+        checkouts[_files_of(_first_as_git_names_it(here), here)] = here.common_dir
     roots = [root for root, git_dir in checkouts.items() if heads.read(here, root, git_dir).ref == branch.ref]
     if branch.root:
         roots.append(branch.root)  # last, so that its spelling wins
@@ -86,7 +86,7 @@ def worktrees_of(here: Checkout, branch: Branch) -> list[str]:
 
 def git_dirs(common_dir: str) -> dict[str, str]:
     """By the root of each worktree that Git lists, also if that is deleted."""
-    first = checkout.work_tree(common_dir, os.environ)
+    first = first_checkout.root(common_dir)
     found = {} if first == common_dir else {first: common_dir}  # a bare repository has no files
     for git_dir in checkout.every(common_dir)[1:]:
         with suppress(OSError):  # it is being added or removed
@@ -164,12 +164,18 @@ def changes(here: Checkout, *revisions: str) -> dict[str, str]:
     return dict(zip(fields[1::2], fields[::2], strict=True))
 
 
+def _first_as_git_names_it(here: Checkout) -> str:
+    """Git derives the path of the first checkout from its git dir, wherever the files are."""
+    return os.path.realpath(here.common_dir).removesuffix("/.git")
+
+
 def _files_of(root: str, here: Checkout) -> str:
-    """For a submodule or a separate git dir Git names that directory instead of the checkout."""
-    if root != os.path.realpath(here.common_dir):
+    """Correct Git's path of a checkout, for a submodule or a separate git dir. '' for a bare repository."""
+    if root != _first_as_git_names_it(here):
         return root
     if here.git_dir == here.common_dir:
         return here.root
-    if git.output(here.common_dir, "rev-parse", "--is-bare-repository") == "true":
+    first = first_checkout.root(here.common_dir)
+    if first == here.common_dir and first_checkout.is_bare(here.common_dir):
         return ""  # its HEAD names the branch, but it has no files
-    return checkout.work_tree(here.common_dir, os.environ)
+    return first

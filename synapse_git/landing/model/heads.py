@@ -9,7 +9,7 @@ from typing import NamedTuple
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import state
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 
 _HEADS = "refs/heads/"
@@ -31,21 +31,35 @@ def read(here: Checkout, root: str, git_dir: str) -> Head:
         return Head(_HEADS + name, is_detached=False)
     # An operation records its branch before it detaches HEAD, and deletes the record after it has returned.
     recorded = _being_merged(here, root) or _being_tested(here, root) or _recorded_by_git(git_dir)
+    recorded = recorded or left_by_crash(here, root, git_dir)
     if name := refs.branch(git_dir):
         return Head(_HEADS + name, is_detached=False)
     return Head(recorded, is_detached=True)
 
 
-def crashed_merge(here: Checkout) -> tuple[str, str] | None:
-    """The branch and the worktree of a merge that died with its Git, if HEAD is still detached there.
+def left_by_crash(here: Checkout, root: str, git_dir: str) -> str:
+    """The ref of the branch whose merge died with its Git in this worktree, if HEAD is still detached there.
 
-    Taking the landing lock deletes the record.
+    '' once somebody has committed on that HEAD: then it is work of its own. Raises: CheckoutError.
     """
-    with suppress(OSError, CheckoutError):
-        ref, root = _recorded_merge(here)
-        if ref and root and not read(here, root, checkout.at(root)).ref:
-            return ref.removeprefix(_HEADS), root
-    return None
+    ref = _crashed_merges(here).get(os.path.realpath(root), "")
+    if not ref or refs.branch(git_dir):
+        return ""
+    elsewhere = ("--not", "--branches", "--remotes")
+    own_commit = git.output(here.common_dir, "rev-list", "-1", "--no-merges", refs.head(git_dir), *elsewhere, "--")
+    return "" if own_commit else ref
+
+
+def _crashed_merges(here: Checkout) -> dict[str, str]:
+    """As `State.crashed`, with the crash that no landing has noted yet."""
+    crashed = {}
+    with suppress(CheckoutError):
+        crashed = state.read(here).crashed
+    with suppress(OSError):
+        ref, root = state.recorded_merge(here)
+        if not files.is_locked(state.folder(here)):
+            crashed[root] = ref
+    return crashed
 
 
 def _recorded_by_git(git_dir: str) -> str:
@@ -58,16 +72,10 @@ def _recorded_by_git(git_dir: str) -> str:
 def _being_merged(here: Checkout, root: str) -> str:
     """Without the landing lock, the record was left by a crash."""
     with suppress(OSError):
-        ref, merged_in = _recorded_merge(here)
+        ref, merged_in = state.recorded_merge(here)
         if merged_in == os.path.realpath(root) and files.is_locked(state.folder(here)):
             return ref
     return ""
-
-
-def _recorded_merge(here: Checkout) -> tuple[str, str]:
-    """The branch's ref, and its worktree. Raises: OSError."""
-    ref, _, root = os.fsdecode(files.read(state.merge_file(here), _MAX_BYTES)).partition("\n")
-    return ref, root
 
 
 def _being_tested(here: Checkout, root: str) -> str:

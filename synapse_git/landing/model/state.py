@@ -44,6 +44,7 @@ class State:
 
     ``leftovers``: by worktree, the untracked files that appeared during tests, with their modification times in ns.
     ``test_output``: the untracked files that the tests are known to make, because they did so in a private copy.
+    ``crashed``: by worktree, the ref of the branch whose merge died there and left HEAD detached.
     """
 
     running: Running | None = None
@@ -51,6 +52,7 @@ class State:
     failures: dict[str, Failure] = field(default_factory=dict)
     leftovers: dict[str, dict[str, int]] = field(default_factory=dict)
     test_output: list[str] = field(default_factory=list)
+    crashed: dict[str, str] = field(default_factory=dict)
 
 
 def folder(here: Checkout) -> str:
@@ -67,6 +69,17 @@ def merge_file(here: Checkout) -> str:
     return f"{folder(here)}/merging"
 
 
+def recorded_merge(here: Checkout) -> tuple[str, str]:
+    """Read `merge_file`: the branch's ref, and its worktree. Raises: OSError."""
+    ref, _, root = os.fsdecode(files.read(merge_file(here), _MAX_BYTES)).partition("\n")
+    return ref, root
+
+
+def first_checkout_file(common_dir: str) -> str:
+    """It has the path of the checkout of a separate git dir."""
+    return f"{common_dir}/synapse/land/first-checkout"
+
+
 def last_tested_at(here: Checkout) -> float:
     return max(files.written_at(log_file(here, in_copy=in_copy)) for in_copy in (False, True))
 
@@ -80,7 +93,8 @@ def read(here: Checkout) -> State:
             raise CheckoutError(f"a newer synapse-git wrote {path}. Install that again, or delete the file")
         running = Running(*stored["running"]) if stored["running"] else None
         failures = {name: Failure(*fields) for name, fields in stored["failures"].items()}
-        return State(running, stored["green"], failures, dict(stored["leftovers"]), [*stored.get("test_output", ())])
+        test_output, crashed = [*stored.get("test_output", ())], dict(stored.get("crashed", {}))
+        return State(running, stored["green"], failures, dict(stored["leftovers"]), test_output, crashed)
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return State()
 
@@ -106,7 +120,20 @@ def locked(here: Checkout, on_wait: Callable[[], None]) -> Iterator[int]:
             on_wait()
             files.lock(descriptor, float("inf"))
         with suppress(OSError):
-            os.unlink(merge_file(here))  # left by a crash
+            _note_crash(here)
         yield descriptor
     finally:
         os.close(descriptor)
+
+
+def _note_crash(here: Checkout) -> None:
+    """Move the record of a merge that died into the state, where no later merge overwrites it.
+
+    Raises: OSError, if there is none; CheckoutError.
+    """
+    ref, root = recorded_merge(here)
+    if ref and root:
+        remembered = read(here)
+        remembered.crashed[root] = ref
+        write(here, remembered)
+    os.unlink(merge_file(here))

@@ -11,9 +11,9 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.isolation.environment import leads_back, variables
 from synapse_git.isolation.files.relocation import Relocation
 from synapse_git.isolation.toolchains import virtualenvs
+from synapse_git.landing.model import first_checkout
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason
-from synapse_git.repo import checkout
 
 _PYTHONPATH = re.compile(r"""\bPYTHONPATH=['"]?([^\s'";&]+)""")
 _WORKING_DIRECTORY = re.compile(r"\$PWD\b|\$\{PWD\}|\$\(pwd\)")
@@ -65,4 +65,4 @@ def _as_the_tests_see(invocation: Invocation, env: Mapping[str, str]) -> Mapping
 
 
 def _main_root(invocation: Invocation) -> str:
-    return os.path.realpath(checkout.work_tree(invocation.checkout.common_dir, os.environ))
+    return os.path.realpath(first_checkout.root(invocation.checkout.common_dir))
