@@ -144,6 +144,12 @@ warns_without_hub() {
 without_program() {
 	answer=ok
 	[ ! -f "${python%/bin/*}.uninstalled" ] && [ ! -f "${python%/*/bin/*}.uninstalled" ] || return
+	# Git runs the hooks from its configuration and then the one in its directory, which would say the same again.
+	last=$(git rev-parse --git-path hooks)/$name
+	# shellcheck disable=SC3013 # dash, bash, ksh, zsh and busybox know -ef
+	if [ -x "$last" ] && [ ! "$last" -ef "$0" ] && ours "$last"; then
+		return
+	fi
 	gone="synapse-git cannot run ($python), so this change was not checked against other agents' work."
 	if [ -n "${SYNAPSE_OVERRIDE-}" ] && write_down; then
 		answer="ok${newline}$gone It goes in, and is recorded in $record"
@@ -151,7 +157,7 @@ without_program() {
 		answer="ok${newline}$gone It goes in."
 	else
 		switch=$(printf '%s' "${python%/bin/*}.uninstalled" | PATH=/usr/bin:/bin:$PATH sed "s/'/'\\\\''/g")
-		answer="no${newline}$gone
+		answer="no${newline}refused: $gone
 Install it again, or in this container too, then: synapse-git install
 To remove the guard from all repositories instead: mkdir -p '${switch%/*}' && touch '$switch'
 Its hooks then only run your own. They have 'synapse-git hook' in their second line.

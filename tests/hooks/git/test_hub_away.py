@@ -328,6 +328,16 @@ def test_an_override_without_the_program_is_written_down_once(held: Box) -> None
     assert not record.exists()
 
 
+def test_a_commit_without_the_program_is_refused_once(held: Box) -> None:
+    """From Git 2.54 on, two of our hooks run for it."""
+    held.stop_hub()
+    _replace(held, hook_files.interpreter(), "/gone/away")
+    ended = _commit(held)
+    assert ended.code == 1
+    assert ended.err.startswith("refused: synapse-git cannot run")
+    assert ended.err.count("cannot run") == 1
+
+
 @pytest.mark.parametrize("above", [1, 2])
 def test_a_guard_left_by_an_uninstallation_passes(held: Box, above: int) -> None:
     """The note that `install.sh --uninstall` leaves tells an orderly end from a loss."""
