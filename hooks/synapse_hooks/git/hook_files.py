@@ -74,7 +74,7 @@ def text(
         template = file.read()
     first, *later = sides or [own_installation(env)]
     values = {"kept": kept, "here": here, "wraps": wraps, **first._asdict()}
-    calls = b"".join(b"also %s\n" % b" ".join(map(quoted, side)) for side in later)
+    calls = b"".join(map(_call, later))
     template = template.replace(b"# ALSO\n", calls, 1)
     variables = "".join(f'\t\t${{{name}+"{name}=${name}"}} \\\n' for name in hook_protocol.VARIABLES)
     template = template.replace(b" VARIABLES ''", b" \\\n%s\t\t''" % variables.encode(), 1)
@@ -168,7 +168,32 @@ def state(path: str, wanted: bytes) -> str:
         return "foreign" if os.path.lexists(path) else "missing"
     if not ours.works or not os.access(path, os.X_OK):
         return "broken"
-    return "current" if files.holds(path, wanted + additions(path), 0o755) else "outdated"
+    return "current" if holds(path, wanted + additions(path)) else "outdated"
+
+
+def holds(path: str, wanted: bytes) -> bool:
+    """Does the hook at ``path`` have this text? It may name another Git than PATH has now, if that still runs."""
+    found = read(path)
+    if found is None:
+        return False
+    named_git = installations.chosen(found.sides).git
+    if os.access(named_git, os.X_OK):
+        wanted = _with_git(wanted, named_git)
+    return files.holds(path, wanted, 0o755)
+
+
+def _with_git(hook: bytes, program: str) -> bytes:
+    """Change the Git that the text of a hook names for this installation."""
+    sides = installations.parse(hook)
+    own = installations.chosen(sides)
+    if own == sides[0]:
+        return hook.replace(b"\ngit=" + quoted(own.git), b"\ngit=" + quoted(program), 1)
+    return hook.replace(_call(own), _call(own._replace(git=program)), 1)
+
+
+def _call(side: Installation) -> bytes:
+    """The line by which a hook names one more installation."""
+    return b"also %s\n" % b" ".join(map(quoted, side))
 
 
 # Behind the name of the directory of hooks.

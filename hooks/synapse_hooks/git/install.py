@@ -311,6 +311,8 @@ def _complaint(
         return "it shares its hooks with another repository"
     if mode == "include" and not repository.displaced() and not repository.needs_stand_ins():
         return "only the guard still sets core.hooksPath, which keeps pre-commit and lefthook from installing"
+    if also == "missing" and set(states.values()) == {"current"}:
+        return "they work, but this Git can also run them from its configuration, where no other tool displaces them"
     if also not in ("", "current"):
         states = {**states, "what Git would find in its configuration": also}
     alike = dict[str, list[str]]()
