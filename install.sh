@@ -367,12 +367,14 @@ uninstall_program() {
     if [ "$by" = pipx ] && [ -d "$environment" ]; then quietly pipx uninstall synapse-git; fi
     for made in "$environment" "$home"; do
         rmdir "$made/repositories" 2>/dev/null || true # what is left there may be hooks of other tools
-        if [ -n "$(find "$made" -mindepth 1 -maxdepth 1 ! -name history ! -name repositories 2>/dev/null)" ]; then
+        ours=$(find "$made" -mindepth 1 -maxdepth 1 ! -name history ! -name repositories 2>/dev/null || true)
+        if [ -n "$ours" ]; then
             find "$made" -mindepth 1 -maxdepth 1 ! -name history ! -name repositories -exec rm -rf {} +
             removed=yes
-            step "removed $made"
         fi
         rmdir "$made" 2>/dev/null || true
+        if [ -z "$ours" ]; then continue; fi
+        if [ -d "$made" ]; then step "removed the program's files from $made"; else step "removed $made"; fi
     done
     if [ -n "$removed" ]; then
         mkdir -p "${note%/*}"

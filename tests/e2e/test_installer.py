@@ -57,8 +57,11 @@ def _with_service(box: Box, program: Path) -> Path:
 
 def test_uninstall_spares_the_edit_history_and_says_how_to_erase_it(newcomer: Box) -> None:
     kept = newcomer.write(".local/share/synapse-git/history/shop-1/history.db", cwd=newcomer.home)
+    folder = newcomer.write(".local/share/synapse-git/agent-hook", cwd=newcomer.home).parent
     told = newcomer.done("./install.sh", "--uninstall")
     assert kept.exists() and f"rm -r '{kept.parent.parent}'" in told
+    assert f"removed the program's files from {folder}\n" in told
+    assert f"removed {folder}\n" not in told
 
 
 # Stands in for uv. It installs the clone's packages, and borrows their dependencies from the tests' environment.
