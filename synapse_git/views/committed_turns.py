@@ -11,6 +11,7 @@ from synapse_git.changes.turns.review import TurnSummary
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.history.lines import line_matching
 from synapse_git.repo import refs
+from synapse_git.repo.git_objects import TreeEntry
 
 
 class CommittedTurns:
@@ -22,9 +23,28 @@ class CommittedTurns:
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
 
     def has(self, summary: TurnSummary) -> bool:
-        """Tell whether HEAD has some of the turn, and no more of it is left to commit. Raises: CheckoutError."""
+        """Tell whether commits have brought most of the turn into HEAD, and no more of it is left to commit.
+
+        A few lines prove nothing: a second try has some in common with the discarded first. Raises: CheckoutError.
+        """
         changes = self._changes_if_closed(summary)
-        return any(self._is_in_head(path, *sides) for path, sides in changes)
+        if not changes:
+            return False
+        bases = self._bases(summary)
+        changed_lines = committed_lines = 0
+        for path, (old, new) in changes:
+            # A change of only a mode or of blank lines counts as one line.
+            size = _lines_in_effect(old, new, new) or 1
+            changed_lines += size
+            at_head = self._at_head(path)
+            base = bases.get(path) or old
+            if at_head is None or at_head == base:
+                continue
+            if at_head == new:
+                committed_lines += size
+            else:
+                committed_lines += max(0, _lines_in_effect(old, new, at_head) - _lines_in_effect(old, new, base))
+        return 2 * committed_lines > changed_lines
 
     def has_left_nothing(self, summary: TurnSummary) -> bool:
         """Tell whether the turn is committed or discarded, and not just stashed. Raises: CheckoutError."""
@@ -54,13 +74,17 @@ class CommittedTurns:
             return True
         return _lines_in_effect(old, new, on_disk) > _lines_in_effect(old, new, at_head)
 
-    def _is_in_head(self, path: str, old: Blob, new: Blob) -> bool:
-        at_head = self._at_head(path)
-        if at_head is None:
-            return False
-        if added := _lines(new) - _lines(old):
-            return bool(added & (_lines(at_head) - _lines(old)))
-        return at_head == new or _lines_in_effect(old, new, at_head) > 0
+    def _bases(self, summary: TurnSummary) -> dict[str, Blob | None]:
+        """By path, the version that HEAD had when the turn first changed the file."""
+        turn = summary.turn
+        bases: dict[str, Blob | None] = {}
+        for stored in self._work.store.entries_naming(turn.agent, turn.start, turn.end):
+            is_here = stored.worktree == self._work.worktree
+            if is_here and stored.path not in bases and stored.entry.at_head is not None:
+                mode, _, blob = stored.entry.at_head.partition(" ")
+                entry = TreeEntry(int(mode, 8), blob) if blob else None
+                bases[stored.path] = self._versions.load(Version.of_git(stored.path, entry))
+        return bases
 
     def _at_head(self, path: str) -> Blob | None:
         return self._versions.load(Version.of_git(path, index.file_at(self._work.tree, self._head, path)))

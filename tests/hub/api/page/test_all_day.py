@@ -87,6 +87,20 @@ def test_only_a_turn_with_nothing_left_to_commit_is_committed(box, agent):
     assert [row["prompt"] for row in listed if row["committed"]] == ["Only a removal", "First wish"]
 
 
+def test_a_discarded_turn_is_not_committed(box, agent):
+    with turn(agent, "Take back the first wish"):
+        agent.run("git show HEAD:list.txt >list.txt")
+    with turn(agent, "First try"):
+        agent.write("new.py", "def total():\n    first = 1\n    return first\n")
+    box.done("git", "clean", "-fq")
+    with turn(agent, "Second try"):
+        agent.write("new.py", "def total():\n    return 2\n")
+    commit_all(box)
+    visit = Visit(box, link(box))
+    listed = visit.get("turns", **visit.shown()[0]).json()["turns"]
+    assert [row["prompt"] for row in listed if row["committed"]] == ["Second try"]
+
+
 def test_the_uncommitted_changes_offer_no_redo_older_than_a_turns(box, agent):
     visit = Visit(box, link(box))
     of_hunk = visit.undo(visit.of_file("list.txt", 0, part="uncommitted"))["redo"]
