@@ -180,7 +180,9 @@ def test_your_commit_says_that_an_agent_was_working_only_if_it_was(box, repo, cl
     agent.append("src/a.py")
     if is_idle:
         agent.event("Stop")
-    assert ("was still working" in box.git("commit", "-qam", "mine").text) != is_idle
+    said = box.git("commit", "-qam", "mine").text
+    assert ("was still working" in said) != is_idle
+    assert (f"this commit includes src/a.py, on which {agent.name} has worked" in said) == is_idle
 
 
 def test_a_later_turn_that_is_put_back_to_head_or_the_index_was_rejected(box, repo, claude):
