@@ -117,7 +117,50 @@ def test_the_rest_of_the_turn_excludes_lines_that_are_handed_over_later(box, age
     assert path in open_dialog(agent, f"git restore {path}").question
 
 
+def test_a_yes_to_a_stash_is_none_to_a_commit(box, agent):
+    you_type(box, "mine = 1")
+    script = box.write("save.sh", f"git stash pop -q && {COMMIT_ALL}", cwd=box.home)
+    assert say_yes(agent, open_dialog(agent, f"git stash -q && sh {script}")).code
+    assert subject(box) != "all"
+
+
+def test_the_approved_call_may_move_the_file_before_it_commits(box, agent):
+    holder = prompted(box)
+    holder.run("echo 'first = 1' >>src/a.py")
+    holder.event("Stop")
+    result = say_yes(agent, open_dialog(agent, f"git mv src/a.py src/moved.py && git add -A && {COMMIT_ALL}"))
+    assert subject(box) == "all", result.text
+
+
+@pytest.mark.parametrize("is_stashed", [False, True])
+def test_an_approved_drop_of_stashed_edits_needs_nobody(box, agent, is_stashed):
+    you_type(box, "mine = 1")
+    if is_stashed:
+        box.done("git", "stash", "-q")
+        box.synapse("diff")
+    say_yes(agent, open_dialog(agent, "git stash drop -q" if is_stashed else "git stash -q && git stash drop -q"))
+    agent.run("true")
+    assert not needs_you(box)
+
+
 # ---- commits ----
+
+
+def test_a_yes_to_an_amend_is_none_for_the_makers_uncommitted_lines(box, agent):
+    holder = prompted(box)
+    holder.run("echo 'first = 1' >>src/a.py && git commit -qam first && echo 'second = 2' >>src/a.py")
+    holder.event("Stop")
+    script = box.write("save.sh", COMMIT_ALL, cwd=box.home)
+    refused = say_yes(agent, open_dialog(agent, f"git commit -q --amend -m reworded && sh {script}"))
+    assert subject(box) == "reworded"
+    assert "do not repeat all of it" in refused.text
+
+
+def test_one_yes_folds_your_edit_into_your_commit(box, agent):
+    box.done("sh", "-ec", "echo x >draft.py; echo 'one = 1' >>src/a.py; git add .; git commit -qm 'my draft'")
+    you_type(box, "two = 2")
+    result = say_yes(agent, open_dialog(agent, f"git reset -q --soft HEAD~1 && {COMMIT_ALL}"))
+    assert (subject(box), box.done("git", "status", "--porcelain")) == ("all", ""), result.text
 
 
 @pytest.fixture
@@ -146,6 +189,20 @@ def test_a_forced_push_removes_only_the_commits_that_were_shown(box, agent, coll
 
     again = agent.run(push, yes=True)
     assert ("their fix" if is_fetched else "never fetched") in again.question
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        f"{RESET} HEAD~1 && git push -q --force-with-lease",
+        "git switch -q - && git branch -qD feat && git push -q origin --delete feat",
+    ],
+)
+def test_one_yes_drops_a_commit_here_and_on_the_remote(box, agent, colleague, line):
+    call = open_dialog(agent, line)
+    assert "origin/feat" in call.question
+    assert not say_yes(agent, call).code
+    assert "Needs you" not in box.done("synapse-git", "status")
 
 
 def test_a_yes_for_one_remote_branch_is_none_for_another(box, agent, colleague):
@@ -254,6 +311,16 @@ def test_a_yes_holds_for_its_call_in_the_background(box, agent, how, command):
     said = job.release()
     assert not box.done("git", "diff"), said
     assert not needs_you(box)
+
+
+def test_an_open_dialog_allows_nothing_to_a_subagents_script(box, agent):
+    you_type(box, "mine = 1")
+    commit = "git commit -q -a -m 'save all of the work that there is in this checkout so far, for now, as it is'"
+    script = box.write("save.sh", commit, cwd=box.home)
+    open_dialog(agent, commit)
+    agent.in_every_payload = {"agent_id": "helper"}
+    assert agent.run(f"sh {script}", check=False).status
+    assert "+mine = 1" in box.done("git", "diff")
 
 
 def test_a_background_yes_is_not_lent_to_a_later_call(box, agent):

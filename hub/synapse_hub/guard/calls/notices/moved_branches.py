@@ -29,6 +29,7 @@ from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.notices import commit_loss_reports
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
+from synapse_hub.guard.rules.wording import shown_ids
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.shell.model.effects import EndsPullRequest
 from synapse_hub.guard.work import branch_logs
@@ -165,7 +166,7 @@ class MovedBranches:
         shown: set[str] = set()
         for stake in before.stakes:
             if stake.topic is Topic.BRANCH and not consent.has_worked_since(self._guard.sessions.env, stake):
-                shown.update(stake.ids)
+                shown.update(map(shown_ids.commit_in, stake.ids))
         return shown.issuperset(commit.id for commit in lost)
 
     def _evidence(self, before: BranchTips, move: _Move, root: str) -> Evidence:

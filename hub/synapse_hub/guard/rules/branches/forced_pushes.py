@@ -14,7 +14,17 @@ from synapse_hub.guard.rules.head import named_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, ForcedPermanentBranch
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import ForcePushes, Merges, MovesHead
+from synapse_hub.guard.shell.model.effects import (
+    UNKNOWN_REVISION,
+    Commits,
+    ForcePushes,
+    Merges,
+    MovesHead,
+    Replays,
+    Rewinds,
+    Rewrites,
+    Unknown,
+)
 
 
 def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
@@ -27,9 +37,23 @@ def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
     remote = effect.remote or next(filter(None, (setting(here.root, key) for key in keys)), "origin")
     default = "" if effect.branch or effect.remote else git.output(here.root, "for-each-ref", *_push_ref(current))
     old = git.commit_id(here.root, default or f"refs/remotes/{remote}/{branch}")
-    new = git.commit_id(here.root, effect.source) if effect.source else ""
+    is_checked_out = effect.source.removeprefix("refs/heads/") in ("HEAD", "@", current)
+    source = (_reset_target(scene, here) if is_checked_out else "") or effect.source
+    new = git.commit_id(here.root, source) if effect.source else ""
     if old and (new or not effect.source):
         yield from overwritten(scene, here, remote, branch, old, new)
+
+
+def _reset_target(scene: Scene, here: Checkout) -> str:
+    """The revision to which the command line resets HEAD, if it moves HEAD in no other way; else ''."""
+    if any(isinstance(effect, Unknown) for step in scene.earlier for effect in step.effects):
+        return ""
+    moving = Commits | Rewinds | Rewrites | Replays
+    match [effect for _, effect in scene.earlier_effects(here) if isinstance(effect, moving)]:
+        case [Rewinds(target)] if target != UNKNOWN_REVISION:
+            return target
+        case _:
+            return ""
 
 
 def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:

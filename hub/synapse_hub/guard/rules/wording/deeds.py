@@ -45,6 +45,7 @@ class Deed(NamedTuple):
 
     ``ids``: of the commits, stash entries or processes that an approval covers, under ``topic``.
     ``lasts``: an approval also covers the holder's other lines, for this turn. ``warning``: a further sentence.
+    ``commits``: the work in ``paths`` may go into a commit.
     """
 
     verb: str
@@ -56,6 +57,7 @@ class Deed(NamedTuple):
     topic: Topic = Topic.OTHER
     lasts: bool = False
     warning: str = ""
+    commits: bool = False
 
 
 def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - one case for each kind of work
@@ -71,7 +73,7 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Deed]:  # noqa: C901 - o
         case Claimed(here, is_edit=is_edit):
             return [Deed("change", Degree.EDIT if is_edit else Degree.KEEP, here.root, items, lasts=True)]
         case GitChange(work=work):
-            return [Deed("commit", Degree.KEEP, work.place.root, items, lasts=True)]
+            return [Deed("commit", Degree.KEEP, work.place.root, items, lasts=True, commits=True)]
         case NamedWork():
             return [_of_named_work(fact)]
         case HeadMove(effect, place) if effect.merges:
@@ -149,7 +151,7 @@ def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Deed:
 
 
 def _of_named_work(work: NamedWork) -> Deed:
-    deed = Deed(work.action, degree_of_action(work), work.place.root, work.paths)
+    deed = Deed(work.action, degree_of_action(work), work.place.root, work.paths, commits=work.action == "commit")
     match work.action:
         case "adopt":
             warning = f"{texts.said(work.receiver)} may then commit or discard that work."
@@ -170,7 +172,7 @@ def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Deed:
         return Deed(f"rewrite {phrases.commits(rewind.commits) or 'commits'}, which is the base of", Degree.KEEP, root)
     commits = _commits_of(rewind.commits, harms)
     ids = tuple(commit.id for commit in commits)
-    return Deed("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH)
+    return Deed("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH, commits=True)
 
 
 def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Deed:
@@ -200,7 +202,11 @@ def _of_stash(stash: Stash, harms: Sequence[Harm]) -> list[Deed]:
     paths = tuple(sorted({harm.item for harm in harms if harm.item not in ids}))
     if paths:
         thing = f"stashed work in {phrases.paths(paths, _MAX_NAMED_FILES)}"
-        return [Deed("drop the stash with", Degree.DISCARD, stash.place.root, paths, thing, ids)]
+        dropped = Deed("drop the stash with", Degree.DISCARD, stash.place.root, thing=thing)
+        deeds = [dropped._replace(ids=(*ids, *paths))] if ids else []
+        if shown_ids.is_made_and_lost(stash):
+            deeds.append(dropped._replace(paths=paths))
+        return deeds
     thing = f"stash {phrases.title(stash.title)}" if stash.title else "stashes"
     if stash.effect.verb in ("pop", "apply"):
         return [Deed("pop", Degree.KEEP, stash.place.root, thing=thing, ids=ids)]

@@ -11,7 +11,18 @@ from dataclasses import replace
 from synapse_git.agents import consent
 from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.base import texts
-from synapse_hub.guard.rules.model.facts import ChangedLines, Claimed, GitChange, HeadMove, Loss, NamedWork, Question
+from synapse_hub.guard.rules.model.facts import (
+    ChangedLines,
+    Claimed,
+    Fact,
+    GitChange,
+    HeadMove,
+    Loss,
+    NamedWork,
+    Question,
+    Rewind,
+    Stash,
+)
 from synapse_hub.guard.rules.verdicts.decision import Decision
 from synapse_hub.guard.rules.verdicts.objections import Objection
 from synapse_hub.guard.rules.wording import deeds, git_changes, reasons, shown_ids
@@ -55,6 +66,7 @@ def _of_person(objection: Objection, reader: Reader, add_contents: AddContents, 
     if isinstance(fact, GitChange):
         question = git_changes.question(fact, objection.harms, names_way_out=is_alone)
         stake = add_contents(consent.about_work(PERSON, Degree.KEEP, fact.work.place.root, paths, question))
+        stake = stake._replace(commits=True)
         # A script may rewrite the files each time that it runs, so only their content counts.
         return [stake if fact.context.is_foreseen else stake._replace(as_of=0.0)]
     explanation = reasons.of(objection, reader)
@@ -66,6 +78,7 @@ def _of_person(objection: Objection, reader: Reader, add_contents: AddContents, 
             return _of_persons_loss(fact, paths, question, add_contents)
         case NamedWork(place=place):
             stake = consent.about_work(PERSON, deeds.degree_of_action(fact), place.root, fact.paths, question)
+            stake = stake._replace(commits=fact.action == "commit")
         case HeadMove(place=place):
             stake = consent.about_work(PERSON, Degree.KEEP, place.root, fact.at_work.edited, question)
         case ChangedLines(place=place):
@@ -73,8 +86,20 @@ def _of_person(objection: Objection, reader: Reader, add_contents: AddContents, 
         case Claimed(here, is_edit=is_edit):
             stake = consent.about_work(PERSON, Degree.EDIT if is_edit else Degree.KEEP, here.root, paths, question)
         case _:
-            return [shown_ids.of_person(fact, objection.harms, question)]
+            listed = shown_ids.of_person(fact, objection.harms, question)
+            return [listed, *_persons_files_in(fact, paths, question, add_contents)]
     return [add_contents(stake)]
+
+
+def _persons_files_in(fact: Fact, items: set[str], question: str, add_contents: AddContents) -> list[Stake]:
+    """What an approval about a commit or a stash entry means for the person's files."""
+    if isinstance(fact, Rewind) and fact.paths:
+        squashed = consent.about_work(PERSON, Degree.KEEP, fact.place.root, fact.paths, question)
+        return [squashed._replace(commits=True, as_of=0.0)]
+    if isinstance(fact, Stash) and shown_ids.is_made_and_lost(fact):
+        paths = items.difference(entry.id for entry in fact.entries)
+        return [add_contents(consent.about_work(PERSON, Degree.DISCARD, fact.place.root, paths, question))]
+    return []
 
 
 def _of_persons_loss(loss: Loss, paths: set[str], question: str, add_contents: AddContents) -> list[Stake]:
@@ -101,15 +126,16 @@ def _of_agent(holder: str, all_deeds: Sequence[Deed], agent: str, add_contents: 
         sentences.append(f"A yes also lets {texts.said(agent)} {rest}, for this request only.")
     question = " ".join(sentences)
 
-    paths_by_harm = defaultdict[tuple[str, Degree], set[str]](set)
+    paths_by_harm = defaultdict[tuple[str, Degree, bool], set[str]](set)
     for deed in asked:
         if not deed.ids:
-            paths_by_harm[deed.root, deed.degree].update(deed.paths)
-    for (root, degree), paths in sorted(paths_by_harm.items()):
-        yield add_contents(consent.about_work(holder, degree, root, paths, question)._replace(lasts=lasts))
+            paths_by_harm[deed.root, deed.degree, deed.commits].update(deed.paths)
+    for (root, degree, commits), paths in sorted(paths_by_harm.items()):
+        stake = consent.about_work(holder, degree, root, paths, question)
+        yield add_contents(stake._replace(lasts=lasts, commits=commits))
     for deed in asked:
-        if deed.ids and deed.paths:  # its content is in those commits or stash entries, and not in the files yet
-            yield consent.about_work(holder, deed.degree, deed.root, deed.paths, question)
+        if deed.ids and deed.paths:  # its content is in those commits, and not in the files yet
+            yield consent.about_work(holder, deed.degree, deed.root, deed.paths, question)._replace(commits=True)
         if deed.ids:
             root = os.path.realpath(deed.root) if deed.root else ""
             yield Stake(question, deed.topic, holder, deed.degree, root, as_of=time.time(), ids=deed.ids)

@@ -43,7 +43,6 @@ def of_person(fact: Fact, harms: Sequence[Harm], question: str) -> Stake:
             return Stake(question, Topic.BRANCH, ids=ids)
         case Stash(entries=entries):
             degree = Degree.DISCARD if any(entry.is_lost for entry in entries) else Degree.KEEP
-            # An entry that the command line makes itself has no id yet, and stands for its files.
             items = {entry.id for entry in entries} | {harm.item for harm in harms}
             return Stake(question, degree=degree, ids=tuple(sorted(items)))
         case _:
@@ -57,6 +56,16 @@ def of_dropped(dropped: DroppedCommits, commits: Sequence[NamedCommit]) -> tuple
         return tuple(ids)
     # An approval for one branch of a remote is none for another, nor for the local one.
     return tuple(f"{_digest(dropped.remote)}/{dropped.branch} {commit}" for commit in ids)
+
+
+def commit_in(shown_id: str) -> str:
+    """The commit that an id of `of_dropped` names, on whichever branch."""
+    return shown_id.rpartition(" ")[2]
+
+
+def is_made_and_lost(stash: Stash) -> bool:
+    """Does the command line drop an entry that it makes itself? That work is still in the files."""
+    return any(entry.is_lost and not entry.id for entry in stash.entries)
 
 
 def of_operation(operation: Operation) -> tuple[str, ...]:
