@@ -16,7 +16,7 @@ jobs:
   tests:
     name: tests on ${{ matrix.os }}, Python ${{ matrix.python }}
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 150 # 45 on two cores of Linux; macOS starts processes more slowly
     strategy:
       fail-fast: false
       matrix:

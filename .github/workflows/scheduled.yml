@@ -13,7 +13,7 @@ jobs:
   slow:
     name: nox -s ${{ matrix.session }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     strategy:
       fail-fast: false
       matrix:

@@ -80,8 +80,10 @@ def boot_seconds() -> float:
     """Seconds since boot, sleep included."""
     if sys.platform == "darwin":
         # On macOS this clock counts sleep. `time.monotonic` is another one, which does not.
-        return time.clock_gettime(time.CLOCK_MONOTONIC)
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
+        clock = time.CLOCK_MONOTONIC
+    else:
+        clock = time.CLOCK_BOOTTIME
+    return time.clock_gettime(clock)
 
 
 def boot_id() -> str:
@@ -94,5 +96,6 @@ def boot_id() -> str:
             raise OSError(
                 "kern.bootsessionuuid cannot be read, as in a sandbox. Start the hub outside: synapse-git hub start"
             ) from error
-    with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
-        return file.read().strip()
+    else:
+        with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
+            return file.read().strip()

@@ -32,7 +32,8 @@ def startup_s() -> float:
             return max(time.time() - psutil.Process().create_time(), 0.0)
         except (psutil.Error, OSError):
             return time.process_time()
-    return sum(_scheduled_s(os.getpid())) or time.process_time()
+    else:
+        return sum(_scheduled_s(os.getpid())) or time.process_time()
 
 
 def is_overloaded() -> bool:

@@ -185,9 +185,10 @@ def peer(sock: Any) -> tuple[int, int]:
     if sys.platform == "darwin":
         # LOCAL_PEERPID 2 and LOCAL_PEERCRED 1 of <sys/un.h>; struct xucred is cr_version, cr_uid, …
         pid, credentials = sock.getsockopt(0, 2, 4), sock.getsockopt(0, 1, 8)
-        return int.from_bytes(pid, sys.byteorder), int.from_bytes(credentials[4:8], sys.byteorder)
-    found = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
-    return int.from_bytes(found[:4], sys.byteorder), int.from_bytes(found[4:8], sys.byteorder)
+    else:
+        credentials = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+        pid = credentials[:4]
+    return int.from_bytes(pid, sys.byteorder), int.from_bytes(credentials[4:8], sys.byteorder)
 
 
 # ---- its process ----

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import ItemsView, Iterable, Iterator, Mapping, ValuesView
-from typing import Any, TypeVar
+from typing import Any, TypeVar, overload
 
 from rpds import HashTrieMap
 
 K = TypeVar("K")
 V = TypeVar("V")
+D = TypeVar("D")
 
 
 class Map(Mapping[K, V]):
@@ -46,7 +47,13 @@ class Map(Mapping[K, V]):
     def __contains__(self, key: object) -> bool:
         return key in self._trie
 
-    def get(self, key: K, default: Any = None) -> Any:
+    @overload
+    def get(self, key: K, /) -> V | None: ...
+
+    @overload
+    def get(self, key: K, default: D, /) -> V | D: ...
+
+    def get(self, key: K, default: Any = None, /) -> Any:
         return self._trie.get(key, default)
 
     def items(self) -> ItemsView[K, V]:
