@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import time
 
 import pytest
@@ -160,13 +161,25 @@ def test_a_description_leaves_out_arguments_and_readers(top):
 
 
 @pytest.mark.parametrize("delimiter", ["'EOF'", "EOF"])
-def test_a_large_here_document_is_ordinary(delimiter, top):
-    started = time.thread_time()
-    assert (
-        changes(f"cat > a <<{delimiter}\n" + f"{'rm b; ' * 13}\n" * 65_000 + "EOF\nrm b", top)
-        == "overwrites a, removes b"
-    )
-    assert time.thread_time() - started < 2
+def test_a_large_here_document_is_ordinary(delimiter, top, monkeypatch):
+    """Its cost is linear. A limit in seconds would fail on a slow or busy machine."""
+    monkeypatch.setattr("synapse_hub.guard.shell.language.syntax._MAX_PARSE_CPU_S", 30.0)
+    monkeypatch.setattr("synapse_hub.guard.shell.model.limits._MAX_CPU_S", 30.0)
+
+    def cpu_s(lines):
+        started = time.thread_time()
+        document = f"{'rm b; ' * 13}\n" * lines
+        assert changes(f"cat > a <<{delimiter}\n{document}EOF\nrm b", top) == "overwrites a, removes b"
+        return time.thread_time() - started
+
+    # Ten times the lines would take a hundred times as long if the cost were quadratic.
+    assert cpu_s(65_000) < 40 * cpu_s(6_500)
+
+
+def test_waiting_for_a_processor_does_not_make_a_command_too_complex(top, monkeypatch):
+    monkeypatch.setattr(time, "monotonic", itertools.count(step=60).__next__)
+    document = "some words\n" * 10_000
+    assert changes(f"cat > a <<EOF\n{document}EOF", top) == "overwrites a"
 
 
 BEYOND_A_LIMIT = {

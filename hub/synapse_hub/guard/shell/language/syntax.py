@@ -12,7 +12,8 @@ from synapse_hub.guard.shell.model.command import TooComplex
 
 _LANGUAGE = Language(tree_sitter_bash.language())
 _CHUNK_BYTES = 8192
-_PARSE_DEADLINE_S = 3.0
+# Processor time, so that a busy machine does not make an ordinary command too complex.
+_MAX_PARSE_CPU_S = 3.0
 # Characters without a meaning in a word. There are several, so that delimiters of here-documents stay distinct.
 _TO_ASCII = bytes(range(128)) + (b"._%+@^" * 22)[:128]
 REDIRECTS = ("file_redirect", "heredoc_redirect", "herestring_redirect")
@@ -46,13 +47,13 @@ def _parse(source: bytearray) -> Node:
     """The parser holds the GIL and is quadratic on some input. In chunks, it yields and can be stopped."""
     if len(source) <= _CHUNK_BYTES:
         return Parser(_LANGUAGE).parse(source).root_node
-    deadline = time.monotonic() + _PARSE_DEADLINE_S
+    deadline = time.thread_time() + _MAX_PARSE_CPU_S
 
     def chunk(offset: int, _: object) -> bytes:
-        return bytes(source[offset : offset + _CHUNK_BYTES]) if time.monotonic() <= deadline else b""
+        return bytes(source[offset : offset + _CHUNK_BYTES]) if time.thread_time() <= deadline else b""
 
     tree = Parser(_LANGUAGE).parse(chunk)
-    if time.monotonic() > deadline:
+    if time.thread_time() > deadline:
         raise TooComplex("the command takes too long to read. Split it, or quote its here-document: <<'END'")
     # With the first tree this parses nothing again, and gives nodes that can read their text.
     return Parser(_LANGUAGE).parse(source, tree).root_node
