@@ -23,8 +23,6 @@ from synapse_git.base.repo_paths import ROOT, upwards
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.team.membership import Membership
 
-_FIELDS = ("task_id", "namespace", "owner", "worktree", "paths", "epoch", "version", "status", "note", "checkpoint")
-
 
 class Moment(msgspec.Struct, frozen=True):
     """An instant by both clocks of this machine: ``lease``, which nobody sets, and ``wall``, which never stops."""
@@ -62,9 +60,7 @@ def claim_of(document: dict[str, Any]) -> Claim:
     """The claim that an owner's answer tells of, its times by the owner's clock. Raises: ValueError."""
     try:
         ttl_s = max(document["lease_expires_at"] - document["granted_at"], MINIMUM_TTL_SECONDS)
-        fields = {name: document[name] for name in (*_FIELDS, "granted_at", "lease_expires_at")}
-        fields |= {name: document[name] for name in ("givers", "process", "origin") if name in document}
-        return msgspec.convert({**fields, "principal": "", "ttl_s": ttl_s}, Claim)
+        return msgspec.convert({**document, "principal": "", "ttl_s": ttl_s}, Claim)
     except (KeyError, TypeError, msgspec.ValidationError) as error:
         raise ValueError(f"the answer holds no claim: {error}") from error
 

@@ -1,0 +1,152 @@
+"""Every field of a claim survives forwarding, the lease cache, a move to a team and a restart.
+
+A new field fails here until it is in `CLAIM`, and then wherever it gets lost. Each test names the fields that its way
+is meant to change. CONTRIBUTING.md has the recipe.
+"""
+
+import asyncio
+
+import msgspec
+import pytest
+from msgspec.structs import asdict, replace
+
+from synapse_git.client import claim_document
+from synapse_hub.core import decide
+from synapse_hub.core.claim import Claim, Giver
+from synapse_hub.core.commands import ProbeJournal, TakeClaim
+from synapse_hub.core.events import ClaimGranted
+from synapse_hub.core.refusals import Decided
+from synapse_hub.journal.rows_and_snapshots import capture, restore
+from synapse_hub.service.teams import claim_records
+from synapse_hub.service.teams.namespace_change import convert
+from synapse_hub.team.joining import Repository
+from tests.hub.services import FakeClock, running
+from tests.hub.team.two_hubs import NAMESPACE, pair
+
+CLAIM = Claim(
+    task_id="login",
+    namespace=NAMESPACE,
+    owner="ben",
+    principal="uid:1",
+    worktree="",
+    paths=("src/login.py",),
+    ttl_s=600.0,
+    epoch=7,
+    version=3,
+    status="in review",
+    note="the form",
+    granted_at=1.0,
+    lease_expires_at=601.0,
+    checkpoint={"step": 2},
+    givers=(Giver("cy", ("src",)),),
+    process="4242:start",
+    origin="wt:1",
+)
+# Each hub has its own clock, and charges its own quotas.
+OF_EACH_HUB = {"granted_at", "lease_expires_at", "principal"}
+OF_EACH_GRANT = {"epoch", "version"}
+
+
+@pytest.fixture
+def team(tmp_path):
+    with pair(tmp_path) as team:
+        yield team
+
+
+def grant(rig, claim):
+    """Journal ``claim`` as granted now. No single command sets all of its fields."""
+    now = rig.clock.now()
+    claim = replace(claim, granted_at=now, lease_expires_at=now + claim.ttl_s)
+    granted = Decided([ClaimGranted(at=now, claim=claim, cause="new")], {})
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(decide._DECISIONS, ProbeJournal, lambda *_: granted)
+        rig.answer(ProbeJournal())
+    return claim
+
+
+def grant_to_member(team):
+    """The owner has the member's agents under the member's name."""
+    grant(team.a.rig, replace(CLAIM.renamed(lambda name: f"b/{name}"), principal="b/uid:1"))
+
+
+def at_owner(team):
+    return team.a.rig.hub.state.claims[CLAIM.key].renamed(lambda name: name.removeprefix("b/"))
+
+
+def cached(team):
+    return team.b.services.leases.get(CLAIM.key, team.b.rig.clock.now())
+
+
+def changed_fields(claim):
+    return {name for name, value in asdict(claim).items() if value != getattr(CLAIM, name)}
+
+
+def test_the_example_sets_every_field():
+    """A revoked claim is its holder's no more, so it is neither renewed nor moved."""
+    unset = {field.name for field in msgspec.structs.fields(Claim) if getattr(CLAIM, field.name) == field.default}
+    assert unset == {"revoked"}
+
+
+def test_the_commands_type_has_every_key_of_the_document():
+    assert CLAIM.document().keys() == claim_document.Claim.__annotations__.keys() - {"host"}
+
+
+def test_a_restart_keeps_every_field(tmp_path):
+    with running(tmp_path, FakeClock()) as rig:
+        claim = grant(rig, replace(CLAIM, revoked=True))
+    with running(tmp_path, FakeClock()) as rig:
+        assert rig.hub.state.claims[claim.key] == claim
+        assert restore(capture(rig.hub.state, b"")).claims[claim.key] == claim
+
+
+def test_a_members_record_keeps_every_field_over_a_restart(tmp_path):
+    """The checkpoint may be large, and stays with the owner."""
+    claim_records.write(str(tmp_path), [claim_records.ClaimRecord(CLAIM, granted_by="a")])
+    (record,) = claim_records.read(str(tmp_path))
+    assert changed_fields(record.claim) == {"checkpoint"}
+
+
+def test_a_forwarded_claim_has_every_field_that_a_client_can_set(team):
+    settable = (asdict(CLAIM).keys() & set(TakeClaim.__struct_fields__)) - {"principal", "epoch"}
+    body = {name: getattr(CLAIM, name) for name in settable} | {"agent": CLAIM.owner}
+    assert asyncio.run(team.b.ask("/v2/claim", body)).status_code == 200
+    assert changed_fields(at_owner(team)).isdisjoint(settable)
+
+
+def test_a_forwarded_renewal_keeps_every_field_and_its_answer_is_cached(team):
+    grant_to_member(team)
+    renewal = {"agent": CLAIM.owner, "namespace": NAMESPACE, "task_id": CLAIM.task_id, "process": CLAIM.process}
+    assert asyncio.run(team.b.ask("/v2/claim", renewal | {"paths": CLAIM.paths})).status_code == 200
+    assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT
+    assert changed_fields(cached(team)) == OF_EACH_HUB | OF_EACH_GRANT
+
+
+def test_the_feed_brings_every_field_into_the_cache(team):
+    grant_to_member(team)
+    asyncio.run(team.b.hears(team.a))
+    assert changed_fields(cached(team)) == OF_EACH_HUB
+
+
+def move_to_team(side):
+    grant(side.rig, replace(CLAIM, namespace="local:1"))
+    repository = Repository(namespace="local:1", configured=NAMESPACE)
+    assert asyncio.run(convert(side.services, [repository], NAMESPACE)) == [CLAIM.task_id]
+
+
+def test_a_move_to_a_team_keeps_every_field_on_its_owner(team):
+    move_to_team(team.a)
+    assert changed_fields(at_owner(team)) == OF_EACH_HUB - {"principal"} | OF_EACH_GRANT
+
+
+def test_a_move_to_a_team_keeps_every_field_that_a_member_can_send(team):
+    """Only a handoff makes a giver, so no request can name one."""
+    move_to_team(team.b)
+    assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | {"givers"}
+
+
+def test_a_claim_moves_without_an_optional_field_that_the_owner_rejects(team):
+    """As one of an earlier release does. Here the field is too long."""
+    grant(team.b.rig, replace(CLAIM, namespace="local:1", origin="wt:" + "1" * 100))
+    repository = Repository(namespace="local:1", configured=NAMESPACE)
+    assert asyncio.run(convert(team.b.services, [repository], NAMESPACE)) == [CLAIM.task_id]
+    assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | {"givers", "origin"}
