@@ -64,9 +64,11 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Thousands of collected tests need not be walked whenever garbage is collected."""
-    gc.freeze()
-    gc.set_threshold(20_000)  # model checks and syntax trees make many objects without cycles
+    """Collect garbage seldom: model checks and syntax trees make many objects without cycles.
+
+    `gc.freeze` would hide objects from `gc.get_referrers`, which makes Hypothesis warn.
+    """
+    gc.set_threshold(20_000)
     gc.enable()
 
 

@@ -42,7 +42,8 @@ _GIT = """
 	auto = false
 """
 
-_KEPT = ("LANG", "TMPDIR", "USER")
+# With TZ, a time that a test formats means the same to the programs in its box.
+_KEPT = ("LANG", "TMPDIR", "TZ")
 _STOP_S = 10.0
 
 Argument = str | bytes | Path
@@ -222,6 +223,8 @@ def _environment(home: Path, runtime: Path) -> dict[str, str]:
     kept = {name: os.environ[name] for name in _KEPT if name in os.environ}
     return kept | {
         "HOME": str(home),
+        # A hub in a team is named after its user. A real login may be one of the names that tests give.
+        "USER": "tester",
         "PATH": f"{PROGRAMS}:{os.environ.get('PATH', os.defpath)}",
         "LC_ALL": "C.UTF-8",
         "TERM": "dumb",

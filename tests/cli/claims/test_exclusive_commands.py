@@ -56,9 +56,8 @@ def running(place: Box) -> Iterator[Running]:
 
 
 def soon_free(box: Box) -> bool:
-    began = time.monotonic()
-    ended = box.synapse("with", "tests", "--wait", "30s", "--", "echo", "mine", agent="ben")
-    return ended.out == "mine\n" and time.monotonic() - began < FREE_WITHIN_S
+    ended = box.synapse("with", "tests", "--wait", f"{FREE_WITHIN_S:g}s", "--", "echo", "mine", agent="ben")
+    return ended.out == "mine\n"
 
 
 def test_a_command_with_a_name(place: Box) -> None:

@@ -57,8 +57,10 @@ def test_a_letter_that_was_read_does_not_come_again(tmp_path: Path) -> None:
         asyncio.run(turn(team))
 
 
-def test_a_name_that_nobody_has_is_told_with_those_that_may_be_meant(tmp_path: Path) -> None:
+def test_a_name_that_nobody_has_is_told_with_those_that_may_be_meant(tmp_path: Path, monkeypatch) -> None:
     """At home, at the owner, and by a member, each as it calls them; and with a claim that is handed to nobody."""
+    # The person's name is suggested too, if it is similar.
+    monkeypatch.setattr("synapse_git.agents.agent_names.person", lambda *_: "user@host")
 
     async def play(team: Pair) -> None:
         async def near(side: Side, to: str, agent: str) -> str | None:
