@@ -5,14 +5,13 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
 
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused, SynapseError
 from synapse_git.client import hub_client
 from synapse_git.client.caller import Caller
+from synapse_git.client.claim_document import Claim, ClaimReply
 
 _POLL_S = 2.0
 _EXTENSIONS_PER_LEASE = 6
@@ -30,7 +29,7 @@ class RunLease:
     ``asked_at``: when the wait for it began. Times are by the wall clock, which goes on while the machine sleeps.
     """
 
-    def __init__(self, caller: Caller, granted: Mapping[str, Any], asked_at: float, *, is_remote: bool) -> None:
+    def __init__(self, caller: Caller, granted: ClaimReply, asked_at: float, *, is_remote: bool) -> None:
         self._caller = caller
         self._is_remote = is_remote
         self._task = {"agent": caller.agent, "namespace": granted["namespace"], "task_id": granted["task_id"]}
@@ -110,7 +109,7 @@ class RunLease:
     def _extend(self) -> None:
         asked_at = time.time()
         try:
-            claim = self._caller.command("/v2/claim", self._task).document
+            claim = self._caller.command("/v2/claim", self._task).claim
         except Refused as refused:
             if refused.reason in _LOST and not self._released.is_set():
                 self._is_taken = True
@@ -118,7 +117,7 @@ class RunLease:
         self._extend_at = math.inf
         self._note_expiry(claim, claim["now"], asked_at)
 
-    def _note_expiry(self, claim: Mapping[str, Any], hub_now: float, asked_at: float) -> None:
+    def _note_expiry(self, claim: Claim, hub_now: float, asked_at: float) -> None:
         left_s = claim["lease_expires_at"] - hub_now
         self._expires_at = asked_at + left_s
         self._extend_at = min(self._extend_at, asked_at + left_s / _EXTENSIONS_PER_LEASE)

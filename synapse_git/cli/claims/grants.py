@@ -14,14 +14,14 @@ from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.output import Claim
 from synapse_git.client import claiming, hub_client
+from synapse_git.client.claim_document import Claim, ClaimReply
 from synapse_git.repo import guard_settings
 
 _MAX_NAMED_HOLDERS = 3
 
 
-def check_protection(context: Context, granted: Claim) -> None:
+def check_protection(context: Context, granted: ClaimReply) -> None:
     """Put displaced hooks back, and print a note for each gap. The notes go to standard error, also with --json."""
     here = context.checkout
     mention_unjoined_team(context)
@@ -44,7 +44,7 @@ def mention_unjoined_team(context: Context) -> None:
         output.message(f"note: {warning}")
 
 
-def _overlaps_with_shared(context: Context, granted: Claim) -> Iterator[str]:
+def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str]:
     """Name the claims that block the same commits. A shared claim and a plain one are both granted."""
     for other in path_display.spelling().problem({"conflicts": granted.get("besides", ())})["conflicts"]:
         place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"

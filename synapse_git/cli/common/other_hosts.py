@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 from synapse_git.base import texts
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.output import Claim
 from synapse_git.client import hub_client
+from synapse_git.client.claim_document import Claim
 
 if TYPE_CHECKING:
     from synapse_git.views.replies.teams import PeerStatus, TeamProblem, TeamStatus

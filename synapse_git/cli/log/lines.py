@@ -12,6 +12,7 @@ from synapse_git.base import repo_paths, texts, unchecked_changes
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import HUB_AGENT, LANDING, LANDING_QUEUE
 from synapse_git.cli.common import output, path_display
+from synapse_git.client.claim_document import Claim
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
 
@@ -106,7 +107,7 @@ def wait(denial: Event, reader: Reader, *, is_over: bool) -> str:
     return f"{event['agent']} {verb} for {_changed(event)}{_owners(event)}"
 
 
-def run_ended(release: Event, claim: Event) -> str:
+def run_ended(release: Event, claim: Claim) -> str:
     """Describe the release of a run's ``claim``. Without a chosen name, its note says what it ran."""
     run = texts.task(claim["task_id"]) if texts.is_chosen(claim["task_id"]) else f"`{texts.said(claim['note'])}`"
     if why := release.get("reason_text"):

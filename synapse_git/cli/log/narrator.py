@@ -11,6 +11,7 @@ from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import HUB_AGENT, LANDING_QUEUE, NAMES_TREE
 from synapse_git.cli.log import lines
 from synapse_git.cli.log.lines import Event
+from synapse_git.client.claim_document import Claim
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
 
@@ -57,7 +58,7 @@ class Narrator:
         self.amends = amends
         # By namespace and task: the claims without a name.
         self._claims: dict[tuple[str, str], _Claim] = {}
-        self._runs: dict[tuple[str, str], Event] = {}
+        self._runs: dict[tuple[str, str], Claim] = {}
         # By agent: its last refusal, and the line that tells it.
         self._last_refusals: dict[str, tuple[Event, Line]] = {}
         self._refusal_lines: dict[str, Line] = {}

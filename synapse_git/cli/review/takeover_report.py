@@ -10,7 +10,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.output import Claim
+from synapse_git.client.claim_document import Claim
 
 _MAX_FILES = 50
 _MAX_UNFINISHED = 3
