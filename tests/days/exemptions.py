@@ -13,6 +13,7 @@ class Exemption(enum.Enum):
     GIVEN_UP = "1 marks that vanished after they were given up"
     APPROVED = "1 marks that a yes covered, since its question named them"
     APPROVED_UNLISTED = "1 marks that a yes covered as 'and N more'"
+    GRANTED = "1 marks that a yes covered as the rest of their holder's work, as its question said"
     QUOTED = "1 marks of the person that an edit quoted and replaced"
     BUILT_ON = "1 marks of an idle agent that an edit rewrote, or of an ended one in a file that the call named"
     UNDONE = "1 marks that vanished by an undo or its reversal"
@@ -41,7 +42,12 @@ class Exemption(enum.Enum):
     COPY = "7 changes that add or remove one of several copies of a line, or half of a move"
     COMMIT_REFUSED = "7 commits, splits and undos refused for a file with another's changes"
     TAKEN_ALONG = "7 changes of others that an agent may take along or leave"
+    CUT_BLOCK = "7 blocks whose boilerplate was not judged further, since one of their family was cut or edited"
     ADVICE_NOT_PLAYED = "8 printed commands that were not run, since they reassign lines or branches"
     ADVICE_UNLISTED = "8 files that advice touched, and its message had as 'N more'"
     ADVICE_BY_GIT = "8 advised Git commands that move commits or stash entries"
     ADVICE_TO_UNDO = "8 marks that came back when the person undid their own removal"
+    AFTER_A_DIALOG = "9 marks beyond a dialog's question that vanished from its machine, left to the first property"
+    COMMITTED_ALONG = (
+        "9 unnamed marks in an approved commit: left over, corrections, in doubt, or in the caller's files"
+    )
