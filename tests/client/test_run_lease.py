@@ -7,6 +7,7 @@ import pytest
 
 from synapse_git.base.errors import Refused
 from synapse_git.client import run_lease
+from synapse_git.client.hub_client import Answer
 from tests.support.waiting import until
 
 
@@ -17,7 +18,7 @@ def test_a_lease_that_is_due_is_extended(tmp_path, monkeypatch):
 
     def command(route, body):
         requests.append((route, body))
-        return SimpleNamespace(document={"now": 0.0, "lease_expires_at": 3600.0})
+        return Answer(200, {}, b'{"now": 0.0, "lease_expires_at": 3600.0}')
 
     no_hub = dict.fromkeys(("HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"), str(tmp_path))
     caller = SimpleNamespace(agent="ana", hub=no_hub, command=command)

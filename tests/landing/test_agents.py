@@ -104,11 +104,11 @@ def test_a_commit_that_its_branch_has_dropped_needs_a_yes_unless_the_session_mad
         agent.run("git switch -qc typo && git branch -f feature main")
         question = agent.dry_run("synapse-git land").question
         inherited, _, _ = question.partition("typo is at")
-    assert '"feature"' in inherited and '"typo"' not in inherited
+        assert '"feature"' in inherited and '"typo"' not in inherited
         agent.run("git rebase -q main")
         question = agent.dry_run("synapse-git land").question
         inherited, _, _ = question.partition("typo is at")
-    assert '"feature"' in inherited and '"typo"' not in inherited
+        assert '"feature"' in inherited and '"typo"' not in inherited
         agent.run("git rebase -q --onto main HEAD~")
         assert "inherited" not in agent.run("synapse-git land").text
     assert project.at("main") == project.at("typo")

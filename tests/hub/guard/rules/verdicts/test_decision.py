@@ -14,7 +14,7 @@ from synapse_hub.guard.rules.verdicts.decision import decide
 from synapse_hub.guard.rules.verdicts.objections import Final, Harm, Objection
 
 ROOT = Path(__file__).parents[5]
-FINDING = Finding("git x", Landing("any fact"))
+FINDING = Finding("git x", Landing("any fact", tips="", ids=()))
 
 # For each verb, the relations for which it is not allowed: those that ask, and those that have to be confirmed.
 # It is final for a holder that works, waits or is the agent's starter, except as `NOT_FINAL` says.
