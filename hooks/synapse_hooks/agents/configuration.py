@@ -56,7 +56,7 @@ def install_launcher(env: Mapping[str, str]) -> bool:
 
 def launcher_works(env: Mapping[str, str]) -> bool:
     """Is it there, and does it start this installation?"""
-    return files.holds(launcher(env), hook_files.text(env), 0o755)
+    return hook_files.holds(launcher(env), hook_files.text(env))
 
 
 def records(env: Mapping[str, str]) -> list[str]:
