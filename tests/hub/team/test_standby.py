@@ -72,7 +72,7 @@ def test_a_member_learns_of_a_new_standby_at_once(tmp_path, leader, database):
         until(lambda: owner()["standing"] == "following", PROMPTLY_S)
         assert owner()["standbys"] == []
         standby.done("synapse-git", "team", "standby", "--listen", "127.0.0.1:0", "--journal", database)
-        until(lambda: owner()["standbys"], 3)
+        until(lambda: owner()["standbys"], PROMPTLY_S)
         url = "https://" + standby.synapse("team", "status", "--json").json()["listen"]
         assert f"Its standbys: {url}\n" in member.synapse("team", "status").out
 

@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from synapse_git.base import layout, repo_paths
+from synapse_git.base import deadlines, layout, repo_paths
 from synapse_git.history.storage import selection
 from synapse_hub.guard.rules.files import git_dir_lookups, outside_folders
 from synapse_hub.guard.rules.model.facts import RemovedFolders, RemovedRepositories
@@ -86,7 +86,7 @@ def _are_all_in(folder: str, paths: Sequence[str]) -> bool:
 
 
 def _git_dirs(folders: Sequence[str]) -> list[str]:
-    deadline = time.monotonic() + _MAX_SEARCH_S
+    deadline = time.monotonic() + _MAX_SEARCH_S * deadlines.FACTOR
     waiting = deque(folder for folder in folders[:_MAX_DIRECTORIES] if not layout.is_below_guard(folder))
     git_dirs: list[str] = []
     for _ in range(_MAX_DIRECTORIES):

@@ -7,7 +7,7 @@ import time
 from collections import deque
 from collections.abc import Sequence
 
-from synapse_git.base import file_system, layout, repo_paths
+from synapse_git.base import deadlines, file_system, layout, repo_paths
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Selection
 from synapse_git.repo import config_places, git_config, settings, setup_scope
@@ -54,7 +54,7 @@ class _FileSearch:
         self._selected = selected
         self._names = selection.Patterns.of(_DISPOSABLE)
         self._places = {os.path.realpath(os.environ[name]) for name in _DISPOSABLE_VARIABLES if os.environ.get(name)}
-        self._deadline = time.monotonic() + _MAX_SEARCH_S
+        self._deadline = time.monotonic() + _MAX_SEARCH_S * deadlines.FACTOR
 
     def may_hold_older_file(self, folder: str) -> bool:
         """Also true if the time runs out first."""
