@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import os
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -57,12 +57,16 @@ class Format(NamedTuple):
         self.read(path)
         files.remove(path)
 
-    def expire(self, folder: str, age_s: float) -> None:
-        """Delete the files that are older than that, drafts included. Raises: OSError."""
+    def expire(self, folder: str, age_s: float, is_in_use: Callable[[str], bool] = lambda _: False) -> None:
+        """Delete the files that are older than that, drafts included. Raises: OSError.
+
+        ``is_in_use``: gets the path of an old file, and can spare it. A session can outlast any age in a long sleep.
+        """
         for name in os.listdir(folder):
-            if files.written_at(f"{folder}/{name}") < time.time() - age_s:
-                with suppress(NewerFormat):
-                    self.remove(f"{folder}/{name}")
+            path = f"{folder}/{name}"
+            with suppress(NewerFormat):
+                if files.written_at(path) < time.time() - age_s and not is_in_use(path):
+                    self.remove(path)
 
     def refusals(self, *paths: str) -> list[str]:
         """One message for each of the files that has a newer format."""

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.base import files, hub_process
+from synapse_git.base import files, hub_process, processes
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.versioned_files import Format, NewerFormat
 from synapse_git.history.lines.line_matching import is_significant
@@ -65,9 +65,12 @@ def record(env: Mapping[str, str], session: str, here: Checkout) -> None:
         changes = _changes(WorkingTree(here.root, here.git_dir, objects))
     if changes:
         os.makedirs(_folder(env), mode=0o700, exist_ok=True)
-        FORMAT.expire(_folder(env), _KEPT_S)
+        FORMAT.expire(_folder(env), _KEPT_S, _is_session_running)
         stored = {path: msgspec.to_builtins(change) for path, change in changes.items()}
-        FORMAT.write(_path(env, session), {"root": os.path.realpath(here.root), "changes": stored})
+        document: dict[str, object] = {"root": os.path.realpath(here.root), "changes": stored}
+        if process := processes.look_up(os.getpid()):
+            document.update(pid=os.getpid(), start=process.start)
+        FORMAT.write(_path(env, session), document)
 
 
 def of(env: Mapping[str, str], session: str) -> EarlierWork | None:
@@ -84,6 +87,14 @@ def of(env: Mapping[str, str], session: str) -> EarlierWork | None:
 def forget(env: Mapping[str, str], session: str) -> None:
     with suppress(OSError, NewerFormat):
         FORMAT.remove(_path(env, session))
+
+
+def _is_session_running(path: str) -> bool:
+    """Does the process still run that wrote this file? Raises: NewerFormat."""
+    match FORMAT.read(path):
+        case {"pid": int(pid), "start": str(start)}:
+            return processes.is_running(pid, start)
+    return False
 
 
 def _changes(tree: WorkingTree) -> dict[str, EarlierChange]:

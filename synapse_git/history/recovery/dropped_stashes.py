@@ -17,25 +17,24 @@ from synapse_git.history.recording.losses.survival import Survival, divide, fing
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage import file_owners, makers
 from synapse_git.history.storage.file_owners import Content, content_of
-from synapse_git.history.storage.records import STASH_DROP, Copy, Entry
+from synapse_git.history.storage.records import STASH_DROP, STASH_LIST, Copy, Entry
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
-_KNOWN = ("stash list", "")
 _MAX_FILES = 1000
 
 
 def newly_dropped(store: Store, entries: Sequence[str]) -> list[str]:
     """The entries that the stash had at the last `remember`, and that are not among ``entries``."""
-    known = (store.fact(*_KNOWN) or b"").decode("ascii").split()
+    known = (store.fact(*STASH_LIST) or b"").decode("ascii").split()
     return [entry for entry in known if entry not in entries]
 
 
 def remember(store: Store, entries: Sequence[str]) -> None:
     listed = " ".join(entries).encode("ascii") or None
-    if listed != store.fact(*_KNOWN):
-        store.put_fact(*_KNOWN, listed)
+    if listed != store.fact(*STASH_LIST):
+        store.put_fact(*STASH_LIST, listed)
 
 
 def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:

@@ -23,6 +23,10 @@ UNDO_CALL = "undo-"
 UNDO_REASON = "undo of "
 # The entries of a redo have this as their call, followed by the id of the undo that it reversed.
 REDO_CALL = "redo-"
+# The kind and key of the fact that lists the stash's entries.
+STASH_LIST = ("stash list", "")
+# The kind of the facts on what agents have staged. The key is the worktree's id.
+STAGED = "staged"
 
 Place = tuple[int, int, int]
 """A change of a text: the first row and the end of the lines that go, 0-based, and how many take their place."""

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_BYTES, HISTORY_MAX_FILE_BYTES, HISTORY_RETENTION_SECONDS
 from synapse_git.history.lines.writers import NOBODY, Writers
-from synapse_git.history.storage import clipboard, damage, parked_lines, selection, thinning, turns
+from synapse_git.history.storage import clipboard, damage, parked_lines, selection, thinning, turns, worktree_tips
 from synapse_git.history.storage.file_owners import Ownership
-from synapse_git.history.storage.records import Entry, FileState
+from synapse_git.history.storage.records import STAGED, STASH_LIST, Entry, FileState
 from synapse_git.history.storage.store import FileSet, HistoryError, Store, Stored
 from synapse_git.history.storage.thinning import Dropped, is_plain_version
 
@@ -50,12 +50,29 @@ def is_too_large(path: str, state: FileState) -> bool:
     return state.pending == "refused" and state.copy.size > HISTORY_MAX_FILE_BYTES and not selection.is_generated(path)
 
 
+def expire_unwatched(store: Store, now: float) -> None:
+    """Drop the old files, periods and facts of a repository that nobody records. A later scan finds the files again."""
+    store.expire_all_but_entries(now - HISTORY_RETENTION_SECONDS)
+
+
+def expire_watched(store: Store, now: float) -> None:
+    """Drop old files, periods and facts, except those that describe the repository as it is now.
+
+    Their age proves nothing, since the machine may have slept. No scan would follow to find them again.
+    """
+    present = [worktree.id for worktree in store.worktrees() if os.path.lexists(worktree.root)]
+    worktree_tips.renew(store, now)
+    store.renew_fact(*STASH_LIST, now)
+    for worktree in present:
+        store.renew_fact(STAGED, str(worktree), now)
+    store.expire_all_but_entries(now - HISTORY_RETENTION_SECONDS, watched=present)
+
+
 def thin(store: Store, now: float | None = None, max_bytes: int = _THINNED_BYTES) -> None:
-    """Drop what has expired, and thin out old versions. The content before a loss stays for the whole time."""
+    """Drop expired entries, and thin out old versions. The content before a loss stays for the whole time."""
     now = now or time.time()
     oldest = now - HISTORY_RETENTION_SECONDS
     _delete_in_batches(store, [*map(Dropped, store.ids_of_entries_before(oldest))])
-    store.expire_all_but_entries(oldest)
     _drop_removed_worktrees(store)
     _delete_in_batches(store, list(thinning.superfluous(store.all_entries(), turns.by_agent(store), now)))
     sizes = store.blobs.sizes()

@@ -74,6 +74,12 @@ def present(store: Store) -> list[WorktreeTip]:
     return [tip for tip in recorded(store) if not tip.is_removed()]
 
 
+def renew(store: Store, now: float) -> None:
+    """Put off the expiry of the tips of the worktrees that still exist."""
+    for tip in present(store):
+        store.renew_fact(_KIND, tip.key, now)
+
+
 def forget_removed(store: Store, tips: Iterable[WorktreeTip]) -> None:
     for tip in tips:
         if tip.is_removed():

@@ -15,6 +15,7 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, versioned_files
+from synapse_git.base.errors import HubUnreachable
 from synapse_git.base.versioned_files import Format, NewerFormat
 from synapse_hub.guard.sessions.notice_kinds import Notice
 
@@ -62,6 +63,7 @@ class NoticeFiles:
     """``env`` leads to the hub's state directory. For one thread at a time."""
 
     def __init__(self, env: Mapping[str, str]) -> None:
+        self._env = env
         self._folder = f"{hub_process.state_dir(env)}/notices"
 
     def read(self, agent: str) -> Record:
@@ -101,11 +103,18 @@ class NoticeFiles:
         """Prepare the folder for one more file. Raises: OSError."""
         with suppress(FileExistsError):
             os.mkdir(self._folder, 0o700)
-        with suppress(OSError):
-            FORMAT.expire(self._folder, _KEEP_S)
+        with suppress(OSError, HubUnreachable):
+            FORMAT.expire(self._folder, _KEEP_S, self._is_of_open_session)
         newest_first = sorted(versioned_files.in_folder(self._folder), key=files.written_at, reverse=True)
         for path in newest_first[MAX_AGENTS - 1 :]:
             _remove(path)
+
+    def _is_of_open_session(self, path: str) -> bool:
+        """Raises: HubUnreachable, if the sessions have a newer format."""
+        for session in agent_names.sessions(self._env):
+            if os.path.basename(path).startswith(f"{_digest(session.name)}-"):
+                return not session.is_over()
+        return False
 
     def _path(self, agent: str) -> str:
         session = agent.partition(agent_names.SUBAGENT)[0]

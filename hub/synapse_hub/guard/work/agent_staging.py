@@ -7,12 +7,10 @@ from collections.abc import Collection, Mapping
 import msgspec
 
 from synapse_git.base import repo_paths
-from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.records import STAGED, FileState
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.watch.histories import Histories
-
-_KIND = "staged"
 
 
 class _File(msgspec.Struct, array_like=True):
@@ -48,12 +46,12 @@ class AgentStaging:
             files[repo_paths.to_bytes(path)] = _File(state.since, state.stored or state.copy.blob)
         staged = _Staged(before.head if commits else refs.head(here.git_dir), files)
         if staged != before:
-            recorder.store.put_fact(_KIND, str(recorder.id), msgspec.msgpack.encode(staged))
+            recorder.store.put_fact(STAGED, str(recorder.id), msgspec.msgpack.encode(staged))
 
     def forget(self, here: Checkout) -> None:
         """Everything is unstaged."""
         recorder = self._histories.of(here).checkout(here).recorder
-        recorder.store.put_fact(_KIND, str(recorder.id), None)
+        recorder.store.put_fact(STAGED, str(recorder.id), None)
 
     def expect_commit(self, here: Checkout, agent: str) -> None:
         """``agent`` is about to commit the index as it is; '' if the next commit stages something itself."""
@@ -79,5 +77,5 @@ class AgentStaging:
 
     def _read(self, here: Checkout) -> _Staged:
         recorder = self._histories.of(here).checkout(here).recorder
-        raw = recorder.store.fact(_KIND, str(recorder.id))
+        raw = recorder.store.fact(STAGED, str(recorder.id))
         return msgspec.msgpack.decode(raw, type=_Staged) if raw else _Staged()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from synapse_git.history.storage.queries.connection import Connection
 
 
@@ -9,13 +11,22 @@ class ExpiryQueries(Connection):
     def ids_of_entries_before(self, at: float) -> list[int]:
         return [number for (number,) in self._execute("SELECT id FROM entries WHERE at < ?", at)]
 
-    def expire_all_but_entries(self, before: float) -> None:
-        """Delete older periods and facts, and the files of worktrees that have not been recorded since."""
+    def expire_all_but_entries(self, before: float, watched: Collection[int] = ()) -> None:
+        """Delete older periods and facts, and the files of worktrees that have not been recorded since.
+
+        The ``watched`` worktrees keep their files, and their latest period, which may still be extended.
+        """
+        spared = ", ".join(map(str, watched))
+        latest = f"SELECT MAX(id) FROM periods WHERE worktree IN ({spared}) GROUP BY worktree"  # noqa: S608
         with self.transaction():
-            self._execute("DELETE FROM periods WHERE end < ?", before)
+            self._execute(f"DELETE FROM periods WHERE end < ? AND id NOT IN ({latest})", before)  # noqa: S608
             self._execute("DELETE FROM facts WHERE at < ? AND kind != 'repository'", before)
             resting = "SELECT id FROM worktrees WHERE synced_at < ? AND id NOT IN (SELECT worktree FROM periods)"
-            self._execute(f"DELETE FROM files WHERE worktree IN ({resting})", before)  # noqa: S608
+            self._execute(f"DELETE FROM files WHERE worktree IN ({resting}) AND worktree NOT IN ({spared})", before)  # noqa: S608
+
+    def renew_fact(self, kind: str, key: str, at: float) -> None:
+        """Put off the expiry of a fact, if there is one."""
+        self._execute("UPDATE facts SET at = ? WHERE kind = ? AND key = ?", at, kind, key)
 
     def delete_worktree_if_unused(self, worktree: int) -> None:
         unused = " AND ".join(
