@@ -10,7 +10,7 @@ import os
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git.base import cpu_time, files, hub_process, processes
+from synapse_git.base import cpu_time, disk_space, files, hub_process, processes
 from synapse_git.base.errors import HubUnreachable
 
 _RECORD_BYTES = 64
@@ -38,15 +38,18 @@ class HubStart:
         return not self._child and files.lock(self._lock) and not self.is_busy()
 
     def spawn(self) -> None:
-        self._child = hub_process.spawn(self._state, self._env)
+        try:
+            self._child = hub_process.spawn(self._state, self._env)
+        except OSError as error:
+            raise self._failure(f"the hub cannot be started: {error}") from error
         if process := processes.look_up(self._child):
-            with suppress(OSError):  # the hub reports a full disk itself
+            with suppress(OSError):  # `check_alive` reports a full disk
                 os.pwrite(self._lock, f"{self._child} {process.start}".encode().ljust(_RECORD_BYTES), 0)
 
     def check_alive(self) -> None:
         """Raises HubUnreachable if the hub that this client started has ended."""
         if self._child and os.waitpid(self._child, os.WNOHANG)[0]:
-            raise HubUnreachable(hub_process.last_words(self._state))
+            raise self._failure(hub_process.last_words(self._state))
 
     def has_progressed(self) -> bool:
         """Has the starting hub used a processor since the last call?"""
@@ -58,6 +61,12 @@ class HubStart:
         """Is the starting hub using a processor now, or waiting for one?"""
         pid = self._pid()
         return pid > 0 and processes.is_busy(pid)
+
+    def _failure(self, symptom: str) -> HubUnreachable:
+        """On a full disk the log may end with the words of an earlier hub, so the symptom is left out."""
+        if shortage := disk_space.shortage(self._state):
+            return HubUnreachable(f"the hub cannot start, because {shortage}. Free some space there")
+        return HubUnreachable(symptom)
 
     def _pid(self) -> int:
         """The hub that was started last, by any client; 0 if it has ended."""

@@ -3,6 +3,7 @@
 A call that may discard work is denied. Any other call passes, because an agent without tools cannot even help with the
 repair. If the hub is only busy there is nothing to repair, so a call that needs a check is denied too, and the agent is
 asked to repeat it. This needs neither a hub nor Git, since either may be what failed.
+Deleting build output discards no work, and it repairs a full disk. It passes if Git confirms that it is ignored.
 
 A prompt such as ``undo`` is blocked: without the hub, the model could only take a turn back by hand.
 """
@@ -13,6 +14,7 @@ import os
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from synapse_git.agents import agent_names, agent_tasks, unchecked_calls
@@ -24,6 +26,7 @@ from synapse_git.repo import checkout, git, settings
 from synapse_hub.guard.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, decode, encode
 from synapse_hub.guard.rules.commands import table
+from synapse_hub.guard.rules.files import build_output
 from synapse_hub.guard.shell.model.effects import Removes, Unknown, Writes
 from synapse_hub.guard.shell.parser import TooComplex, read
 
@@ -120,5 +123,12 @@ def _may_discard(found: AgentEvent) -> bool:
         commands = read(found.command, found.directory)
     except TooComplex:
         return bool(guarded_root(found.directory))
-    places = (place for command in commands for place in table.endangered(table.step_of(command)))
-    return any(guarded_root(place or found.directory) for place in places)
+    removed: list[str] = []
+    for step in map(table.step_of, commands):
+        for effect in step.effects:
+            places = table.endangered(replace(step, effects=(effect,)))
+            guarded = [place for place in places if guarded_root(place or found.directory)]
+            if guarded and not isinstance(effect, Removes):
+                return True
+            removed += guarded
+    return not build_output.is_all(removed)

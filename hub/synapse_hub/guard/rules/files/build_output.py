@@ -1,0 +1,68 @@
+"""Recognise build output without the edit history, which cannot be written on a full disk.
+
+The history never copies what is in an ignored directory that tools fill. Deleting that is how an agent makes room.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+from functools import cache
+
+from synapse_git.base import layout, repo_paths
+from synapse_git.base.errors import SynapseError
+from synapse_git.history.storage import selection
+from synapse_git.history.storage.selection import Selection
+from synapse_git.repo import git, uncommitted
+
+# The hook still has to answer after a check that has used up its own time.
+_DEADLINE_S = 1.0
+
+
+def is_all(paths: Collection[str]) -> bool:
+    """Are all these absolute paths build output in guarded checkouts? False if Git cannot confirm that in time."""
+    # With a trailing slash, `rm` follows a link. So both the link and its target count.
+    places = {os.path.realpath(path) for path in paths}
+    for link in filter(os.path.islink, map(os.path.normpath, paths)):
+        places.add(os.path.join(os.path.realpath(os.path.dirname(link)), os.path.basename(link)))
+    selection_at, is_left_out = cache(Selection.read), cache(_is_left_out)
+    try:
+        with git.deadline(_DEADLINE_S):
+            for place in places:
+                root = layout.guarded_root(os.path.dirname(place))
+                if not root:
+                    return False
+                names = repo_paths.upwards(os.path.relpath(place, root))
+                directories = [name for name in names if name and selection_at(root).looks_rebuildable(root, name)]
+                if not any(is_left_out(root, directory) for directory in reversed(directories)):
+                    return False
+                if _may_hold_repository(place, root):
+                    return False
+    except (SynapseError, OSError):
+        return False
+    return True
+
+
+def _is_left_out(root: str, directory: str) -> bool:
+    """Does Git ignore the directory and all that is in it? Raises: CheckoutError."""
+    full = f"{root}/{directory}"
+    if os.path.islink(full) or not os.path.isdir(full):
+        return False
+    listing = ["ls-files", "--cached", "--with-tree=HEAD", "--others", "--exclude-standard"]
+    if uncommitted.ask(root, [*listing, "--", *uncommitted.specs([directory])]):
+        return False
+    ignores_itself = os.path.isfile(f"{full}/.gitignore")  # as uv's `.venv` does
+    return ignores_itself or bool(git.output(root, "check-ignore", "--", f"./{directory}", ok=(0, 1)))
+
+
+def _may_hold_repository(place: str, root: str) -> bool:
+    """Search for a clone or a worktree. Those that a package manager has made do not count."""
+    if os.path.lexists(f"{place}/.git"):
+        return True
+    if os.path.islink(place) or selection.is_dependency(os.path.relpath(place, root)):
+        return False
+    for _, directories, names in os.walk(place):
+        if ".git" in directories or ".git" in names or git.time_left() <= 0:
+            return True
+        directories[:] = [name for name in directories if not selection.is_dependency(name)]
+    return False
