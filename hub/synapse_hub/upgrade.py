@@ -48,6 +48,10 @@ class Program:
         self._last_seen = self.fingerprint
         self._retry_at = 0.0
 
+    def is_unchanged(self) -> bool:
+        """Would a restart run the same installation?"""
+        return _fingerprint() == self.fingerprint
+
     def is_replaced(self) -> bool:
         """Is another installation in its place, complete and able to start? Meant to be polled."""
         found = _fingerprint()
@@ -63,10 +67,9 @@ class Program:
             return False
 
 
-def restart() -> None:
-    """Become the hub of the new installation. The PID stays, so systemd and launchd go on supervising it."""
-    log.info("the program was replaced; restarting")
-    os.execv(_PYTHON, [_PYTHON, "-I", "-m", "synapse_hub", "run"])  # noqa: S606 - argv of our own
+def restart(*options: str) -> None:
+    """Become a new hub of the present installation. The PID stays, so systemd and launchd go on supervising it."""
+    os.execv(_PYTHON, [_PYTHON, "-I", "-m", "synapse_hub", "run", *options])  # noqa: S606 - argv of our own
 
 
 def replace_older_parent(env: Mapping[str, str]) -> bool:

@@ -40,6 +40,7 @@ MEASURES = (
     "undo",
     "typed",
     "many_files",
+    "memory",
     "view",
     "page",
     "idle",

@@ -42,11 +42,11 @@ def rows(box):
 def _median_ms(box, files):
     samples = defaultdict(list)
     for number in range(ROUNDS):
-        plain = _project(box, f"plain-{files}-{number}", files)
+        plain = project(box, f"plain-{files}-{number}", files)
         box.done("python3", "quotes.py", cwd=plain)
         with _timed(samples["git"]):
             process(["/bin/sh", "-c", GIT], box.env, plain)()
-        _play(box, _project(box, f"guarded-{files}-{number}", files), files, samples)
+        _play(box, project(box, f"guarded-{files}-{number}", files), files, samples)
     return {action: statistics.median(times) for action, times in samples.items()}
 
 
@@ -66,7 +66,7 @@ def _play(box, root, files, samples):
     agent.exit()
 
 
-def _project(box, name, files):
+def project(box, name, files):
     """Each file has 200 lines, of which every fifth has a string in single quotes."""
     root = box.init(name)
     box.write("quotes.py", SCRIPT, cwd=root)

@@ -73,6 +73,11 @@ class WebPage:
         self._open_pages = 0
         self._used_at = 0.0
 
+    @property
+    def is_open(self) -> bool:
+        """Is the page being served? Its links and its port end with this process."""
+        return self._listener is not None
+
     async def link(self) -> str:
         """Make a link that opens the page once. Raises: OSError, if no port can be opened."""
         self._used_at = time.monotonic()
