@@ -34,6 +34,7 @@ def test_a_newer_task_is_neither_replaced_nor_deleted(box):
     agent_tasks.put(box.env, "claude-1", AgentTask("new"))
     agent_tasks.put(box.env, "claude-2", AgentTask("other"))
     agent_tasks.forget(box.env, "claude-1")
+    agent_tasks.expire(box.env, [])
     assert path.read_text() == NEWER
     assert agent_tasks.of(box.env, "claude-1") is None
     assert agent_tasks.of(box.env, "claude-2").task == "other"

@@ -6,6 +6,9 @@ from contextlib import closing
 
 import pytest
 
+from synapse_git.agents import agent_tasks
+from synapse_git.agents.agent_tasks import AgentTask
+from synapse_git.agents.known_actors import Activity, KnownActors
 from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.changes.work import earlier_work
 from synapse_git.history.recovery import dropped_stashes
@@ -91,3 +94,13 @@ def test_an_open_session_keeps_its_notices(box, repo):
     assert len(before & set(os.listdir(box.state / "notices"))) == 1
     stored.remove(agent.name)
     assert before.isdisjoint(os.listdir(box.state / "notices"))
+
+
+def test_an_idle_session_stays_idle(box, repo):
+    idle = SimulatedAgent.started(box)
+    idle.play_turn("Look around", ["true"])
+    agent_tasks.put(box.env, "long-gone", AgentTask("An old task"))
+    make_old(box.state / "tasks")
+    SimulatedAgent.started(box, program="codex").play_turn("Look too", ["true"])
+    assert KnownActors(box.env).activity(idle.name) is Activity.IDLE
+    assert agent_tasks.of(box.env, "long-gone") is None
