@@ -1,5 +1,7 @@
 """A hub that has grown restarts itself, but only while nobody needs it."""
 
+import os
+import pty
 import subprocess
 import sys
 import time
@@ -7,7 +9,9 @@ from contextlib import contextmanager
 
 import pytest
 
+from synapse_git.agents import pending_calls
 from synapse_hub.api.idle_restart import IDLE_S, Growth
+from tests.hub.guard.calls.test_typed_yes import Chat
 from tests.hub.watch.watching import is_live, owners
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
@@ -54,15 +58,35 @@ def a_question(box, agent):
     assert agent.begin_command("git reset --hard").decision == "ask"
     agent.event("Stop")
     yield
-    agent.event("UserPromptSubmit", prompt="Leave that")
-    agent.event("Stop")
+    (question,) = pending_calls.stored(box.env)
+    pending_calls.remove(box.env, question)
+
+
+@contextmanager
+def a_question_shown_long_ago(box, agent):
+    """The word `allow` still answers it when the stored question has expired."""
+    box.write("src/a.py", "by hand\n")
+    box.done("synapse-git", "agents", "install", "codex")
+    ours, theirs = pty.openpty()
+    chat = Chat(box, os.ttyname(theirs))
+    try:
+        chat.prompt("Throw my edit away")
+        assert chat.run("git checkout src/a.py")
+        assert "type just: allow" in chat.stop()
+        pending_calls.end_session(box.env, chat.agent.name)
+        agent.event("Stop")
+        yield
+    finally:
+        chat.agent.exit()
+        os.close(ours)
+        os.close(theirs)
 
 
 @contextmanager
 def a_wait(box, agent):
     box.done("synapse-git", "claim", "docs", "--agent", "ana")
     with subprocess.Popen(
-        ["synapse-git", "claim", "docs", "--wait", "--agent", "bo"], env=box.env, cwd=box.cwd
+        ["synapse-git", "claim", "docs", "--wait", "5m", "--agent", "bo"], env=box.env, cwd=box.cwd
     ) as waiting:
         try:
             until(lambda: "bo" in box.synapse("status").text.split())
@@ -72,7 +96,7 @@ def a_wait(box, agent):
             waiting.terminate()
 
 
-@pytest.mark.parametrize("use", [a_turn, a_question, a_wait])
+@pytest.mark.parametrize("use", [a_turn, a_question, a_question_shown_long_ago, a_wait])
 def test_the_restart_waits_for_what_is_open_and_keeps_the_work(box, repo, use):
     agent = SimulatedAgent.started(box)
     agent.event("UserPromptSubmit", prompt="Take notes")
