@@ -117,7 +117,8 @@ def run_ended(release: Event, claim: Claim) -> str:
 
 def _guard_denied(event: Event) -> str:
     if event.get("moved"):
-        return f"{event['agent']} moved {_changed(event)} to other commits{_owners(event)}"
+        mover = event["agent"] or "somebody"
+        return f"{mover} moved {_changed(event)} to other commits{_owners(event)}"
     if event.get("action") == refusals.DECLINED:
         return f'{event["agent"]} asked {event["person"]}, and was declined: "{event["reason_text"]}"'
     if why := event.get("reason_text"):
@@ -127,7 +128,7 @@ def _guard_denied(event: Event) -> str:
 
 def _overridden(event: Event) -> str:
     if event["action"] == "allowed":
-        return f'{event["agent"]} was allowed by {event["person"]}: "{texts.said(event["reason_text"])}"'
+        return f'{event["agent"]} was allowed by {event["person"]}: "{texts.said(event["reason_text"], most=None)}"'
     when = f" at {date(event['spooled_at'])}" if event.get("spooled_at") else ""
     on = f" on {_changed(event)}" if event["paths"] else ""
     total = event.get("changed_total", 0)

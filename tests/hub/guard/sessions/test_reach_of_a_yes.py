@@ -254,7 +254,7 @@ def test_the_log_quotes_the_whole_question(box, agent):
         you_type(box, "mine = 1", path)
     question = agent.run("git clean -qfd", yes=True).question
     assert paths[-1] in question
-    assert paths[-1] in box.done("synapse-git", "log", "--json").partition("would discard")[2].partition('"')[0]
+    assert paths[-1] in box.done("synapse-git", "log").partition("was allowed")[2].partition("\n")[0]
 
 
 # ---- calls ----
