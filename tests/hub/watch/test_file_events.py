@@ -299,12 +299,18 @@ def test_shared_mounts_are_known_by_their_type(mounts, kind):
 
 
 @INOTIFY
-def test_an_overflow_of_the_queue_loses_nothing(box, place, watched):
+@pytest.mark.parametrize("queue", ["the kernel's", "the checkout's"])
+def test_an_overflow_of_the_queue_loses_nothing(box, place, watched, queue, monkeypatch):
     with open("/proc/sys/fs/inotify/max_queued_events") as file:
         limit = int(file.read())
     if limit > 100_000:
         pytest.skip("the queue is too long to fill")
-    with watched.checkout._events._lock:  # nobody reads the queue meanwhile
+    events = watched.checkout._events
+    lock = events._inotify._instance._lock
+    if queue == "the checkout's":
+        lock, limit = events._lock, 1000
+        monkeypatch.setattr("synapse_hub.watch.shared_inotify.MAX_QUEUED", limit // 2)
+    with lock:  # nobody reads the queue meanwhile
         for number in range(limit):
             os.utime(place / ("src/a.py" if number % 2 else "src/b.py"))
         box.write("src/deeper/after", "after\n")
