@@ -1,13 +1,16 @@
 """The finished turns with changes that the person has neither seen nor dealt with.
 
 A turn is seen after `seen` or the next prompt. It is dealt with once the person has committed, undone or landed it.
+A turn that the agent has committed is old news once it is pushed, or after a day.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, cached_property
 from typing import NamedTuple
 
@@ -20,8 +23,11 @@ from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turn_ends import TurnEnd
 from synapse_git.history.storage.turns import Turn
 from synapse_git.landing.model import results
+from synapse_git.repo import git
 from synapse_git.views import branch_states, marks
 from synapse_git.views.branch_states import BranchState
+
+_COMMITTED_SHOWN_S = 86_400.0
 
 Branches = Callable[[], Mapping[str, BranchState]]
 """Gives `branch_states.read`. That runs Git, so it is called only for a turn whose agent has committed."""
@@ -119,19 +125,30 @@ class _Repository:
         return os.path.lexists(f"{self._root_of(worktree)}/.git")
 
     def _has_open_commits(self, turn: Turn, last: Stored, ended_at: float) -> bool:
-        """Has the agent committed the turn itself, with no landing or merge by the person since?"""
-        if not any(turn.start <= at < turn.end for at in self._commit_times(turn.agent)):
+        """Has the agent committed the turn itself, less than a day ago, with no push, landing or merge since?"""
+        if ended_at < time.time() - _COMMITTED_SHOWN_S:
+            return False
+        commits = [commit for commit, at in self._commit_times(turn.agent).items() if turn.start <= at < turn.end]
+        if not commits:
+            return False
+        branch = self._branches.get(self._root_of(last.worktree))
+        # After a rebase the turn's commits have other ids, and only the branch's tip shows that they are pushed.
+        if self._are_pushed(commits) or (branch and branch.head and self._are_pushed([branch.head])):
             return False
         for result in reversed(results.read(self._common_dir)):
             is_own_branch = result.branch in (last.entry.branch, self._root_of(last.worktree))
             if is_own_branch and not result.failure and result.at > last.entry.at:
                 return result.at <= ended_at  # then the agent has landed it
-        branch = self._branches.get(self._root_of(last.worktree))
         return branch is not None and (branch.is_long_lived or bool(branch.ahead))
 
-    def _read_commit_times(self, agent: str) -> list[float]:
+    def _are_pushed(self, commits: Sequence[str]) -> bool:
+        with suppress(git.GitFailed):  # Git may have pruned one
+            return not git.output(self._common_dir, "rev-list", "--max-count=1", *commits, "--not", "--remotes", "--")
+        return False
+
+    def _read_commit_times(self, agent: str) -> dict[str, float]:
         facts = self._store.facts_of_author(agent)
-        return [json.loads(raw).get("at", 0.0) for kind, _, raw in facts if kind == "commit"]
+        return {commit: json.loads(raw).get("at", 0.0) for kind, commit, raw in facts if kind == "commit"}
 
     @cached_property
     def _branches(self) -> Mapping[str, BranchState]:

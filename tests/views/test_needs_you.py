@@ -1,13 +1,15 @@
 """The list of what needs the person: when an item appears, when it ends, and who is told."""
 
 import json
+import time
 
 import pytest
 
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.client import hub_client
-from synapse_git.views import marks
+from synapse_git.views import marks, unseen_turns
 from tests.cli.status.test_views import link
+from tests.history.in_process import store_of
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support import shop
 from tests.support.shop import as_person
@@ -93,6 +95,27 @@ def test_a_turn_ends_with_the_persons_commit_undo_or_landing_and_not_with_the_ag
     assert unseen(box) == [("claude-2", [1])]
     as_person(box, "git merge -q search")
     assert unseen(box) == []
+
+
+@pytest.mark.parametrize("before_push", ["true", "git commit -q --amend -m reworded"])
+def test_a_turn_that_the_agent_has_committed_ends_with_its_push(box, agent, before_push):
+    as_person(box, "git clone -q --bare . ../hosted.git && git remote add hosted ../hosted.git && git fetch -q hosted")
+    agent.play_turn("write a", ["echo a >a.txt", "git add a.txt && git commit -qm a"])
+    assert unseen(box) == [("claude-1", [1])]
+    as_person(box, f"{before_push} && git push -q hosted main")
+    until(lambda: unseen(box) == [])
+
+
+def test_after_a_day_only_an_uncommitted_turn_is_still_listed(box, agent, monkeypatch):
+    agent.play_turn("write a", ["echo a >a.txt", "git add a.txt && git commit -qm a"])
+    turn(SimulatedAgent.started(box), "b.txt")
+    now = time.time()
+    with store_of(box.env, box.cwd) as store:
+        for hours, agents in ((23, ["claude-1", "claude-2"]), (25, ["claude-2"])):
+            with monkeypatch.context() as later:
+                later.setattr(time, "time", lambda hours=hours: now + hours * 3600)
+                found = unseen_turns.find(box.env, store, str(box.cwd / ".git"))
+            assert [finished.turn.agent for finished in found] == agents
 
 
 def test_a_question_lasts_until_the_one_who_asked_goes_on(box, agent):

@@ -1,5 +1,6 @@
 """A session reads once which commands answer the user's requests."""
 
+from tests.history.in_process import store_of
 from tests.simulated_agent import programs
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -53,3 +54,15 @@ def test_a_later_session_reads_whose_work_is_left_over(repo, claude):
     evening.exit()
     (text,) = claude("morning").introductions
     assert "claude-1, left uncommitted work in src/a.py" in text
+
+
+def test_it_offers_to_undo_a_left_over_turn_only_until_that_expires(box, repo, claude):
+    evening = claude("evening")
+    evening.play_turn("add a line", ["echo more >>src/a.py"])
+    evening.exit()
+    assert "undo claude-1 --turn N" in claude("morning").introductions[0]
+    with store_of(box.env, repo) as store:
+        for key in store.facts("turn"):
+            store.put_fact("turn", key, None)
+    (text,) = claude("weeks later").introductions
+    assert "commit --of claude-1" in text and "undo claude-1" not in text
