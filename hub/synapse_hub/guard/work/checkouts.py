@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import AnotherHub, CheckoutError, SynapseError
-from synapse_git.repo import checkout, checkout_ids, git
+from synapse_git.repo import checkout, checkout_ids, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_settings, real_directories
@@ -87,10 +87,15 @@ class CheckoutLookup:
         """The guarded checkouts that have been looked up so far."""
         return [here for here in self._by_root.values() if here]
 
-    def worktrees(self, here: Checkout) -> Iterator[Checkout]:
-        """All worktrees of the repository that can be opened, ``here`` included."""
+    def worktrees(self, here: Checkout, *, on_branch: str | None = None) -> Iterator[Checkout]:
+        """All worktrees of the repository that can be opened, ``here`` included.
+
+        Opening one may start Git, and there can be hundreds. So pass ``on_branch`` if only that one matters.
+        """
         for git_dir in checkout.every(here.common_dir):
             with suppress(SynapseError):
+                if on_branch is not None and refs.branch(git_dir) != on_branch:
+                    continue
                 is_here = git_dir == here.git_dir
                 yield here if is_here else self._checkouts.opened(checkout.beside(here, git_dir, os.environ))
 

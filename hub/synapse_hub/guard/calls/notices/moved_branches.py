@@ -191,9 +191,9 @@ def _published(here: Checkout, intent: Intent, branches: Iterable[str]) -> list[
 
 
 def _worktree_of(scene: Scene, home: Checkout, branch: str) -> Checkout | None:
-    for there in scene.checkouts.worktrees(home):
+    for there in scene.checkouts.worktrees(home, on_branch=branch):
         has_files = there.root != there.git_dir and os.path.isdir(there.root)
-        if has_files and refs.branch(there.git_dir) == branch:
+        if has_files:
             return there
     return None
 
