@@ -18,7 +18,7 @@ from synapse_git.landing.model import branches, results, state
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.results import Result
 from synapse_git.landing.tidy import merged
-from synapse_git.repo import bases, checkout, git, refs
+from synapse_git.repo import bases, checkout, git, refs, unused_worktrees
 from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainline
@@ -49,6 +49,7 @@ class BranchState(NamedTuple):
 
     ``ahead``: its commits that its base lacks, here and on the remote; none once it is merged.
     ``subject``: that of its last commit, if it is ahead. ``pull_request``: the URL that `land` was given for it.
+    ``is_unused``: see `unused_worktrees.is_unused`.
     """
 
     branch: str = ""
@@ -62,6 +63,7 @@ class BranchState(NamedTuple):
     pull_request: str = ""
     is_long_lived: bool = False
     is_partly_taken_back: bool = False
+    is_unused: bool = False
 
     @property
     def has_landed(self) -> bool:
@@ -91,6 +93,7 @@ def read(common_dir: str) -> dict[str, BranchState]:
     for root, branch in checked_out.items():
         operation = next((word for marker, word in _OPERATIONS.items() if refs.exists(git_dirs[root], marker)), "")
         shown = BranchState("" if branch.is_detached else branch.name, branch.commit, operation=operation)
+        shown = shown._replace(is_unused=unused_worktrees.is_unused(git_dirs[root]))
         if line_itself := known_bases.mainlines.of_ref(branch.ref):
             shown = shown._replace(is_main=line_itself.is_main, is_long_lived=True)
         elif progress[root]:

@@ -128,6 +128,12 @@ class ConflictWatch:
                 return Recorded(recorder.head, (id(watched), watched.version), paths)
         return None
 
+    def dormant_git_dirs(self, common_dir: str) -> Collection[str]:
+        for history in self._histories.running():
+            if history.common_dir == common_dir:
+                return history.dormant_git_dirs()
+        return ()
+
     def agents_in(self, here: Checkout, root: str) -> Sequence[Agent]:
         """A task is the start of a prompt, so it is included only if the user has asked for that."""
         shares_task = settings.TEAM_SHOW_TASK.is_on(here.settings)

@@ -26,6 +26,7 @@ from synapse_git.repo import checkout, checkout_ids, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.threads import in_thread
+from synapse_hub.watch.dormancy import Dormancy
 from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
@@ -60,9 +61,10 @@ class RepositoryHistory:
         self._main_root = checkout.work_tree(common_dir, os.environ)
         self._restoring: set[str] = set()
         self._discovery_due = 0.0
+        self.dormancy = Dormancy(self, self._lock)
 
     def checkouts(self) -> list[WatchedCheckout]:
-        """The checkouts that are known so far."""
+        """The checkouts that are known so far, without the dormant ones."""
         with self._lock:
             return list(self._checkouts.values())
 
@@ -77,14 +79,27 @@ class RepositoryHistory:
         return found if found and found.is_started else None
 
     def checkout(self, here: Checkout) -> WatchedCheckout:
-        """The watcher of ``here``, which is created if there is none."""
-        return self._at(here.root, here.git_dir)
+        """The watcher of ``here``, which is created if there is none. This wakes a dormant worktree."""
+        self.dormancy.note_use(self._real_root(here.outer.root))
+        if here.outer is not here:
+            self.dormancy.forget(self._real_root(here.outer.root), here.outer.git_dir)
+        return self.watcher_at(here.root, here.git_dir)
+
+    def _real_root(self, root: str) -> str:
+        return root if root in self._checkouts else os.path.realpath(root)
+
+    def dormant_git_dirs(self) -> set[str]:
+        """The git dirs of the dormant worktrees."""
+        git_dirs = checkout.every(self.common_dir)
+        return set(git_dirs).difference(self.dormancy.awake_among(git_dirs))
 
     def sync(self, named: Mapping[str, Collection[str]], *, thorough: bool = False) -> None:
         """A sync point for the whole repository. ``named``: by root, the files that a call names.
 
         The checkouts in ``named`` must succeed. The others are given some time, and tell their problems in `status`.
         """
+        if thorough:
+            self.dormancy.poll_git()
         every = self.discover()
         # Scans and waits for a marker run side by side, or each worktree would delay every call.
         running = {}
@@ -129,7 +144,7 @@ class RepositoryHistory:
             self.calls.close_orphans()
 
     def discover(self) -> list[WatchedCheckout]:
-        """All checkouts, new ones included. One that is gone is dropped once its files are recorded as gone."""
+        """All checkouts but the dormant ones. One that is gone is dropped once its files are recorded as gone."""
         found = {one.root: one for one in self._present()}
         for one in self.checkouts():
             if one.root in found:
@@ -140,7 +155,7 @@ class RepositoryHistory:
             if not self._was_moved(one):
                 one.sync()
             if not os.path.lexists(one.root) or not self.store.paths(one.recorder.id):
-                self._drop(one)
+                self.drop(one)
         return list(found.values())
 
     def restore(self, one: WatchedCheckout, paths: Collection[str], write: Callable[[], object]) -> None:
@@ -168,12 +183,15 @@ class RepositoryHistory:
         has_new = files.written_at(f"{self.common_dir}/worktrees") > time.time() - _DISCOVER_EVERY_S
         if (has_new or time.monotonic() > self._discovery_due) and any(one.synced_at for one in self.checkouts()):
             self._discovery_due = time.monotonic() + _DISCOVER_EVERY_S
+            self.dormancy.poll_git()
             for one in self.discover():
                 one.start()
             self._close_orphaned_calls()
+            self.dormancy.retire_unused()
 
     def close(self) -> None:
         """Stop watching, and close the store."""
+        self.dormancy.close()
         for one in self.checkouts():
             with suppress(CheckoutError):
                 one.beat()
@@ -218,20 +236,21 @@ class RepositoryHistory:
     # ---- which checkouts there are ----
 
     def _present(self) -> Iterator[WatchedCheckout]:
-        for git_dir in checkout.every(self.common_dir):
+        for git_dir in self.dormancy.awake_among(checkout.every(self.common_dir)):
             with suppress(OSError):
                 root = self._main_root if git_dir == self.common_dir else checkout.linked(git_dir)
                 if root != git_dir and os.path.samefile(checkout.at(root), git_dir) and _is_in_use(root, git_dir):
-                    yield from self.with_submodules(self._at(root, git_dir))
+                    yield from self.with_submodules(self.watcher_at(root, git_dir))
 
     def with_submodules(self, one: WatchedCheckout) -> Iterator[WatchedCheckout]:
         """A checkout and, recursively, its submodules."""
         yield one
         for root in map(one.recorder.tree.full, one.recorder.tree.submodules()):
             if not os.path.islink(root):
-                yield from self.with_submodules(self._at(root, checkout.at(root)))
+                yield from self.with_submodules(self.watcher_at(root, checkout.at(root)))
 
-    def _at(self, root: str, git_dir: str) -> WatchedCheckout:
+    def watcher_at(self, root: str, git_dir: str) -> WatchedCheckout:
+        """As `checkout`, but it does not count as a use of the worktree."""
         with self._lock:
             known = self._checkouts.get(root)
             if known and known.recorder.tree.git_dir == git_dir:
@@ -241,16 +260,18 @@ class RepositoryHistory:
             if known and known.recorder.tree.git_dir == git_dir:
                 return known
             if known:
-                self._drop(known)
+                self.drop(known)
             common_dir = checkout.shared(git_dir)
             reader = self._readers.setdefault(os.path.realpath(common_dir), GitObjects(common_dir))
             identity = checkout_ids.lookup(git_dir, "worktree")
             self._trees[root] = tree = identity and f"wt:{identity}"
             recorder = Recorder(self.store, self.store.worktree(root, tree), WorkingTree(root, git_dir, reader))
             self._checkouts[root] = WatchedCheckout(recorder, self)
+            self.dormancy.forget(root, git_dir)
             return self._checkouts[root]
 
-    def _drop(self, one: WatchedCheckout) -> None:
+    def drop(self, one: WatchedCheckout) -> None:
+        """Stop watching a checkout."""
         one.close()
         with self._lock:
             if self._checkouts.get(one.root) is one:
@@ -271,6 +292,7 @@ class RepositoryHistory:
                 continue
             if dropped := holding[one.recorder.id].difference(tree.stashes()):
                 # Git applies an entry before it drops it, so these syncs find the work of a pop, in whichever worktree.
+                self.dormancy.poll_git()
                 for other in self.discover():
                     with suppress(CheckoutError):
                         if other is not one:
@@ -284,6 +306,7 @@ class RepositoryHistory:
         with self._stash_lock:
             entries = refs.stash(self.common_dir)
             if dropped := dropped_stashes.newly_dropped(self.store, entries):
+                self.dormancy.poll_git()
                 tops = [one for one in self.discover() if one.root in self.worktree_roots()]
                 for one in tops:
                     with suppress(CheckoutError):

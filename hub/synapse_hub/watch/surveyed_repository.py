@@ -6,8 +6,9 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import NamedTuple, Protocol, TypeVar
 
 import msgspec
@@ -58,6 +59,8 @@ class Surroundings(Protocol):
     def machines(self, namespace: str) -> Sequence[Machine]: ...
 
     def recorded(self, root: str) -> Recorded | None: ...
+
+    def dormant_git_dirs(self, common_dir: str) -> Collection[str]: ...
 
     def agents_in(self, here: Checkout, root: str) -> Sequence[Agent]: ...
 
@@ -124,7 +127,8 @@ class SurveyedRepository:
         with self._lock:
             self._busy_since = time.monotonic()
             try:
-                self._survey = self._survey or Survey(here, self._hub.recorded)
+                dormant = partial(self._hub.dormant_git_dirs, self._common_dir)
+                self._survey = self._survey or Survey(here, self._hub.recorded, dormant=dormant)
                 self._survey.refresh(here, self._hub.machines(namespace) if namespace else None, thorough=thorough)
                 yield self._survey
             finally:

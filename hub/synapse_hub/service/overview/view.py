@@ -212,6 +212,8 @@ class Overview:
             self._read_after = time.monotonic() + cost * _PAUSE_TIMES_FOR_DETAILS
             conflicting = conflict_items.by_worktree(self._checkouts.predicted)
             for worktree, details in self._details.checkouts.items():
+                if details.branch and details.branch.is_unused and not details.work:
+                    continue  # a view must not keep dormant worktrees awake
                 if details.matters or self._details.locations[worktree].root in conflicting:
                     self._checkouts.view(worktree, time.time())
 

@@ -1,0 +1,61 @@
+"""The paths that a call's words mention. The dormant worktrees among them are woken before the call runs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from itertools import islice
+from typing import NamedTuple
+
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.shell.files import programs
+from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.guard.work import named_paths, real_directories
+
+# How many paths of one command are looked up on the disk.
+_MAX_LOOKUPS = 200
+_PATH_IN_TEXT = re.compile(r"[\w.~@+/-]+")
+
+
+class MentionedPaths(NamedTuple):
+    """Absolute, with links resolved. ``operands``: those of ``paths`` that the call may change with all below them."""
+
+    paths: set[str]
+    operands: set[str]
+
+
+def find(event: AgentEvent, intent: Intent) -> MentionedPaths:
+    """Collect the changed files, the directories and operands of programs that write, and the paths in their text."""
+    operands = set(named_paths.resolved(intent.named))
+    paths: set[str] = set()
+    if event.tool:
+        paths |= _in_texts(event.directory, [str(event.arguments)])
+    for command in intent.commands:
+        if programs.writes_besides(command) == "nothing":
+            continue
+        directory = command.directory or event.directory
+        paths.add(real_directories.of(directory))
+        paths |= _in_texts(directory, [*filter(None, command.words), *command.input])
+        operands |= _operands(directory, command)
+    return MentionedPaths(paths | operands, operands)
+
+
+def _operands(directory: str, command: Command) -> set[str]:
+    """Without ".", or each `ruff format .` would wake all worktrees below .claude/worktrees."""
+    words = filter(None, command.words[1:])
+    return _resolved(directory, words) - {real_directories.of(directory)}
+
+
+def _in_texts(directory: str, texts: Iterable[str]) -> set[str]:
+    """Find the paths in options such as ``--dir=../other``, and in inline scripts."""
+    words = _PATH_IN_TEXT.findall(" ".join(texts))
+    return _resolved(directory, [word for word in words if "/" in word])
+
+
+def _resolved(directory: str, words: Iterable[str]) -> set[str]:
+    found = set()
+    for word in islice(dict.fromkeys(words), _MAX_LOOKUPS):
+        if "\0" not in word:
+            found.add(real_directories.of(joined(directory, word)))
+    return found

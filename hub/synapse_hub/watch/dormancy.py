@@ -1,0 +1,296 @@
+"""Stop watching the worktrees that nobody uses, and wake them again.
+
+A dormant worktree has no `WatchedCheckout`. Whoever asks the repository for one wakes it, and its first sync scans all
+files. So a check never relies on what was recorded before the worktree fell dormant.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import os
+import threading
+import time
+from collections.abc import Collection, Iterator
+from contextlib import AbstractContextManager, closing, suppress
+from dataclasses import dataclass
+from typing import Protocol
+
+from synapse_git.base import files, repo_paths
+from synapse_git.base.errors import SynapseError
+from synapse_git.history.recording.calls import Calls
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.storage import selection, worktree_tips
+from synapse_git.history.storage.store import FileSet, Store
+from synapse_git.repo import checkout, checkout_ids, refs, unused_worktrees
+from synapse_git.repo.git_objects import GitObjects
+from synapse_hub.watch.watched_checkout import WatchedCheckout
+
+# A worktree is watched for this long after it was last named, or had a session, a claim or uncommitted work.
+AWAKE_S = 3600.0
+# Less than an hour, because the inspections of many large worktrees take minutes.
+INSPECT_EVERY_S = 2700.0
+# After each inspection the thread rests, to take a fifth of the time at most.
+_REST_FACTOR = 4
+_MAX_REST_S = 3.0
+
+log = logging.getLogger("synapse_hub")
+
+
+class Repository(Protocol):
+    """What `Dormancy` needs of a `RepositoryHistory`."""
+
+    store: Store
+    calls: Calls
+
+    def checkouts(self) -> list[WatchedCheckout]: ...
+
+    def watcher_at(self, root: str, git_dir: str) -> WatchedCheckout: ...
+
+    def with_submodules(self, one: WatchedCheckout) -> Iterator[WatchedCheckout]: ...
+
+    def drop(self, one: WatchedCheckout) -> None: ...
+
+    def publish(self, checkout: WatchedCheckout) -> bool: ...
+
+
+@dataclass
+class _DormantWorktree:
+    """``root`` has its links resolved. ``git_stamp``: the git dir's mtime. ``inspected_at``: a Unix time."""
+
+    root: str
+    git_stamp: float
+    inspected_at: float = 0.0
+
+    @property
+    def is_due(self) -> bool:
+        return abs(time.time() - self.inspected_at) > INSPECT_EVERY_S
+
+
+class Dormancy:
+    """Knows which worktrees of one repository are dormant. Safe for several threads.
+
+    ``lock``: that of the repository's list of checkouts. A worktree leaves one list and enters the other under it.
+    """
+
+    def __init__(self, repository: Repository, lock: AbstractContextManager[object]) -> None:
+        self._repository = repository
+        self._lock = lock
+        # By git dir.
+        self._dormant: dict[str, _DormantWorktree] = {}
+        self._known_git_dirs: set[str] = set()
+        # By root, in monotonic time.
+        self._used_at: dict[str, float] = {}
+        self._closed = threading.Event()
+
+    def close(self) -> None:
+        self._closed.set()
+
+    def note_use(self, root: str) -> None:
+        """Keep the worktree at ``root`` from falling dormant. Takes no lock, so the event loop may call it."""
+        self._used_at[root] = time.monotonic()
+
+    def is_inspection_due(self) -> bool:
+        """Takes no lock, and looks at no disk."""
+        return any(worktree.is_due for worktree in self._dormant.copy().values())
+
+    def awake_among(self, git_dirs: Collection[str]) -> list[str]:
+        """Leave the dormant ones out of all ``git_dirs`` of the repository. It reads only those that are new."""
+        if not self._known_git_dirs.issuperset(git_dirs):
+            self._sort_new(git_dirs)
+        return [git_dir for git_dir in git_dirs if git_dir not in self._dormant]
+
+    # ---- waking ----
+
+    def poll_git(self) -> None:
+        """Wake the worktrees in which Git has done something. It costs one `stat` for each."""
+        for git_dir, worktree in self._dormant.copy().items():
+            git_stamp = files.written_at(git_dir)
+            if git_stamp == worktree.git_stamp:
+                continue
+            worktree.git_stamp = git_stamp
+            if not git_stamp:  # it was removed, and its ignored files may be lost
+                worktree.inspected_at = 0.0
+            elif not unused_worktrees.is_unused(git_dir):
+                self.forget(worktree.root, git_dir)
+
+    def wake(self, paths: Collection[str], folders: Collection[str] = ()) -> bool:
+        """Wake the worktrees that contain one of ``paths``, or lie in one of ``folders``. Were there any?
+
+        Both are absolute, with links resolved. The repository's next sync begins to watch them.
+        """
+        around = {directory for path in paths for directory in repo_paths.upwards(path)}
+        prefixes = tuple(os.path.join(folder, "") for folder in folders)
+        has_woken = False
+        for git_dir, worktree in self._dormant.copy().items():
+            if worktree.root in around or f"{worktree.root}/".startswith(prefixes):
+                self.note_use(worktree.root)
+                self.forget(worktree.root, git_dir)
+                has_woken = True
+        return has_woken
+
+    def forget(self, root: str, git_dir: str) -> None:
+        """The worktree is not dormant any more. Its root has changed if it was moved."""
+        with self._lock:
+            for known, worktree in self._dormant.copy().items():
+                if known == git_dir or worktree.root == root:
+                    del self._dormant[known]
+
+    # ---- falling dormant ----
+
+    def _sort_new(self, git_dirs: Collection[str]) -> None:
+        """A worktree that is unused when it is first seen is never watched. Its first inspection is due at once."""
+        new = [git_dir for git_dir in git_dirs if git_dir not in self._known_git_dirs]
+        for git_dir in new:
+            git_stamp = files.written_at(git_dir)
+            if not unused_worktrees.is_unused(git_dir):
+                continue
+            with suppress(OSError):
+                root = os.path.realpath(checkout.linked(git_dir))
+                if not selection.is_scratch(root) and not self._has_recorded_work(root):
+                    self._add_unless_watched(git_dir, _DormantWorktree(root, git_stamp))
+        self._known_git_dirs.update(new)
+
+    def _add_unless_watched(self, git_dir: str, worktree: _DormantWorktree) -> None:
+        with self._lock:
+            is_watched = any(watched.root == worktree.root for watched in self._repository.checkouts())
+            if not is_watched and not self._is_in_use(worktree.root):
+                self._dormant.setdefault(git_dir, worktree)
+
+    def retire_unused(self) -> None:
+        """Stop watching the worktrees that have fallen dormant.
+
+        Each is inspected right afterwards, which finds an edit that was made as its watch ended.
+        """
+        for watched in self._repository.checkouts():
+            if watched.recorder.tree.git_dir in self._known_git_dirs:
+                self._retire(watched, inspected_at=0.0)
+        for root in self._used_at.copy():
+            if not os.path.lexists(root):
+                self._used_at.pop(root, None)
+
+    def _retire(self, top: WatchedCheckout, inspected_at: float) -> None:
+        """Make a worktree dormant with its submodules, unless it is in use or something is left to record."""
+        git_dir = top.recorder.tree.git_dir
+        git_stamp = files.written_at(git_dir)
+        if not unused_worktrees.is_unused(git_dir) or not top.recorder.tree.exists():
+            return
+        group = list(self._repository.with_submodules(top))
+        if any(self._has_recorded_work(watched.root) for watched in group):
+            self.note_use(top.root)
+            return
+        if not all(map(_is_up_to_date, group)) or self._has_open_call(top.root):
+            return
+        for watched in group:
+            watched.beat()
+        with self._lock:  # a hook notes its use before it asks for the watcher, so it never gets one that is closing
+            if self._is_in_use(top.root):
+                return
+            for watched in group:
+                self._repository.drop(watched)
+            self._dormant[git_dir] = _DormantWorktree(top.root, git_stamp, inspected_at)
+
+    def _is_in_use(self, root: str) -> bool:
+        return self._used_at.get(root, -math.inf) > time.monotonic() - AWAKE_S
+
+    def _has_recorded_work(self, root: str) -> bool:
+        """Work in the stash counts, since only a watched checkout notices that its entry is dropped."""
+        store = self._repository.store
+        known = store.worktree_at(root)
+        if known is None:
+            return False
+        return bool(store.paths(known.id, FileSet.NOT_IGNORED)) or known.id in store.stashes_with_work()
+
+    def _has_open_call(self, root: str) -> bool:
+        calls = self._repository.calls.open()
+        return any(call.scope and os.fsencode(root) in call.scope.roots for call in calls)
+
+    # ---- finding changes ----
+
+    def inspect_due(self) -> None:
+        """Look for changes in the dormant worktrees, one after the other. This can take minutes."""
+        for git_dir, worktree in self._dormant.copy().items():
+            if not worktree.is_due or git_dir not in self._dormant:
+                continue
+            began = time.monotonic()
+            worktree.inspected_at = time.time()
+            try:
+                self._inspect(worktree.root, git_dir)
+            except (SynapseError, OSError) as error:
+                if not self._closed.is_set():
+                    log.warning("cannot look for changes in %s: %s", worktree.root, error)
+            if self._closed.wait(min(_REST_FACTOR * (time.monotonic() - began), _MAX_REST_S)):
+                return
+
+    def _inspect(self, root: str, git_dir: str) -> None:
+        store = self._repository.store
+        if _stands_at(root, git_dir):
+            if not _confirm_unchanged(store, root, git_dir):
+                self._record(root, git_dir)
+            return
+        known = store.worktree_at(root)
+        is_deleted = not os.path.lexists(f"{root}/.git") and not _was_moved(root, git_dir)
+        if is_deleted and known and store.paths(known.id):
+            self._record(root, git_dir)
+        else:
+            self.forget(root, git_dir)
+
+    def _record(self, root: str, git_dir: str) -> None:
+        """Wake the worktree and record it. It is dormant again at once if only ignored files have changed."""
+        group = list(self._repository.with_submodules(self._repository.watcher_at(root, git_dir)))
+        try:
+            for watched in group:
+                watched.sync()
+                watched.note_tip()
+                self._repository.publish(watched)
+            self._retire(group[0], inspected_at=time.time())
+        finally:
+            if self._closed.is_set():  # the repository may have closed its watchers before these were made
+                for watched in group:
+                    watched.close()
+
+
+def _is_up_to_date(watched: WatchedCheckout) -> bool:
+    """Has it been scanned, and is everything copied and published?"""
+    return bool(watched.synced_at) and not watched.edits and not watched.recorder.due()
+
+
+def _stands_at(root: str, git_dir: str) -> bool:
+    with suppress(OSError):
+        return os.path.samefile(checkout.at(root), git_dir)
+    return False
+
+
+def _was_moved(root: str, git_dir: str) -> bool:
+    with suppress(OSError):
+        return os.path.realpath(checkout.linked(git_dir)) != root
+    return False
+
+
+def _confirm_unchanged(store: Store, root: str, git_dir: str) -> bool:
+    """Is the worktree certainly as the history has it? Then note that, so that its records do not expire."""
+    with closing(GitObjects(checkout.shared(git_dir))) as objects:
+        tree = WorkingTree(root, git_dir, objects)
+        if tree.submodules():  # a scan does not look into them
+            return False
+        differing, ignored = tree.scan()
+    if differing:
+        return False
+    identity = checkout_ids.lookup(git_dir, "worktree")
+    known = store.worktree(root, identity and f"wt:{identity}")
+    states = store.files(known.id)
+    head = refs.head(git_dir)
+    if known.head not in ("", head) or ignored != states.keys():
+        return False
+    for path, state in states.items():
+        if not state.stamp.settled or _changed_ns(tree.full(path)) != state.stamp.changed_ns:
+            return False
+    store.synced(known.id, head)
+    worktree_tips.note(store, root, git_dir)
+    return True
+
+
+def _changed_ns(path: str) -> int:
+    with suppress(OSError):
+        return os.lstat(path).st_ctime_ns
+    return 0

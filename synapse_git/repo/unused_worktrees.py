@@ -1,0 +1,30 @@
+"""Tell from Git's own files whether a linked worktree has been left behind."""
+
+from __future__ import annotations
+
+import os
+import time
+
+from synapse_git.base import files
+
+UNUSED_AFTER_S = 3 * 86_400.0
+
+# One of these is written by each checkout, commit, reset, stash or move. The reflog is left out: `git gc` rewrites it.
+_WRITTEN_BY_USE = ("index", "HEAD", "ORIG_HEAD", "COMMIT_EDITMSG", "gitdir")
+_OPERATIONS = frozenset({"rebase-merge", "rebase-apply", "MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD"})
+
+
+def is_unused(git_dir: str) -> bool:
+    """Is it a linked worktree in which Git has done nothing for three days, and has no operation in progress?
+
+    It reads only ``git_dir``, so the worktree may still have uncommitted files.
+    """
+    try:
+        names = set(os.listdir(git_dir))
+    except OSError:
+        return False
+    is_filled_and_linked = {"index", "gitdir", "commondir"} <= names
+    if not is_filled_and_linked or names & _OPERATIONS:
+        return False
+    used_at = max(files.written_at(f"{git_dir}/{name}") for name in names.intersection(_WRITTEN_BY_USE))
+    return used_at < time.time() - UNUSED_AFTER_S
