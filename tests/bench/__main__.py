@@ -46,6 +46,7 @@ MEASURES = (
     "idle",
     "removed_worktrees",
     "ended_sessions",
+    "forgotten_worktrees",
 )
 
 
