@@ -64,6 +64,11 @@ class Draft:
         """The file's path within its checkout."""
         return self.reading.path
 
+    @property
+    def is_merge_result(self) -> bool:
+        """Has Git written it from a commit? Equal lines that another file loses may then be in the autostash."""
+        return self.cause.writer.how == "git"
+
     def typed_lines(self) -> list[Line] | None:
         """The lines of the file, of which only those are still marked fresh that are the writer's new work."""
         # An equal hunk may also be on record, and is then no new work.

@@ -41,7 +41,8 @@ def follow(drafts: Sequence[Draft]) -> None:
         marks = FRESH if target.new.blob == source.old.blob else movers  # `write` takes a fresh line for another's
         written = line_owners.write(line_owners.in_new_file(lines, movers, marks), writer, target.new.texts or ())
         target.owned = target.owned._replace(lines=written.lines)
-        source.undone = [hunk for hunk in written.undone if hunk.owners != movers]
+        if not target.is_merge_result:
+            source.undone = [hunk for hunk in written.undone if hunk.owners != movers]
 
 
 def with_doubt_about_new_names(found: Sequence[tuple[Reading, Cause]]) -> list[tuple[Reading, Cause]]:

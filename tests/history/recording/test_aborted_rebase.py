@@ -1,5 +1,7 @@
 """An aborted rebase applies its autostash."""
 
+import pytest
+
 from synapse_git.history.lines.writers import Cause, Writer
 
 REBASE = Cause(Writer(("ana",), "probably"))
@@ -16,3 +18,19 @@ def test_lines_keep_their_writers_in_a_file_that_the_other_side_has_deleted(here
         here.sh(command)
         here.driver.record(REBASE)
     assert here.state("a").ownership == before
+
+
+@pytest.mark.parametrize("mover", ["ana", "ben"])
+@pytest.mark.parametrize("is_committed", [False, True])
+def test_a_rename_keeps_its_writer_if_a_replayed_commit_adds_the_old_name(here, mover, is_committed):
+    here.by_person("git switch -qc up; git rm -q a; git commit -qm up; git switch -q -")
+    here.by_person(r"echo mine >>a; printf 'total = price(cart)\nprint(total)\n' >old; git add .; git commit -qm one")
+    here.by(mover, "git mv old new")
+    here.sh("git rebase -q --autostash up || true")
+    here.driver.record(REBASE)
+    if is_committed:
+        here.sh("git add a; git commit -qm one")
+        here.driver.record(REBASE)
+    here.sh("git rebase --abort")
+    here.driver.record(REBASE)
+    assert here.state("new").ownership.owners == {Writer((mover,))}

@@ -59,7 +59,8 @@ def follow_moves(drafts: Sequence[Draft]) -> None:
         if targets:
             added = sum((gained[path] for path in targets), Counter[bytes]())
             moved = divide(leaving, added, Counter()).found
-            source.undone = divide(source.undone, added, Counter()).missing
+            if not all(target.is_merge_result for target in targets.values()):
+                source.undone = divide(source.undone, added, Counter()).missing
             for target in targets.values():
                 target.returned += moved
             source.overwritten = source.overwritten and not moved
