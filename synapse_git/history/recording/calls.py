@@ -119,8 +119,11 @@ class Calls:
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
 
+        is_only_committed = reading.old is not None and reading.old.base != reading.base_key and reading.looks_same
+
         def concluded(finding: Finding) -> Cause:
-            if not inquiry.may_be_a_reset_or_pop(finding):  # a later step that names the file has yet to write it
+            # After Git's part of a call, a later step that names the file has yet to write it.
+            if not is_only_committed and not inquiry.may_be_a_reset_or_pop(finding):
                 self._writes.note(changed, finding)
             return inquiry.cause(finding)
 
