@@ -44,7 +44,7 @@ def watch(day: Day, act: Act) -> None:
     if "--beside" not in act.command:
         day.facts.replaced -= act.added
     if act.kind is Kind.EDIT and act.added and isinstance(act.actor, Session):
-        day.facts.replaced |= {mark for mark in act.removed if marks.writer(mark) != act.actor.name}
+        day.facts.replaced |= {mark for mark in act.removed if _is_anothers(day, act, mark)}
         _note_rewrites(day, act)
     for after in act.after.worktrees_of(act.machine):
         before = act.before.worktrees.get(after.root, after)
@@ -120,6 +120,12 @@ def _rewritten(day: Day, worktree: Worktree, name: str, changes: Marks) -> set[s
             found.add(f"+{mark}")
     day.exempt(Exemption.REWRITTEN, len(found))
     return found
+
+
+def _is_anothers(day: Day, act: Act, mark: str) -> bool:
+    """Has another written the line, or put it back, as the person does by undoing a commit that removed it?"""
+    writers = day.facts.writers.get((act.root, f"+{mark}"), {act.actor})
+    return marks.writer(mark) != act.actor.name or writers != {act.actor}
 
 
 def _note_rewrites(day: Day, act: Act) -> None:
