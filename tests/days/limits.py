@@ -14,6 +14,7 @@ from tests.days.worlds import World
 
 _SHARED_FILE = re.compile(r'"path": "(\S+)", "status": "(\w+)".*"others": \["')
 _HIDES = re.compile(r"Nothing was changed:.*\.txt: it has content that its clean filter keeps out", re.DOTALL)
+_NOT_MOVED = re.compile(r"\.txt: it has content that its clean filter keeps out.*Nothing was moved")
 
 
 class Finding(NamedTuple):
@@ -51,10 +52,17 @@ def _undo_keeps_hidden_content(world: World, finding: Finding) -> bool:
     return "filter=trim" in world.attributes.rule and is_undone_too_little and bool(_HIDES.search(finding.said))
 
 
+def _split_keeps_hidden_content(world: World, finding: Finding) -> bool:
+    """The split was refused for such a file."""
+    is_left = finding.kind == "a split's removal lacks its writer's change"
+    return "filter=trim" in world.attributes.rule and is_left and bool(_NOT_MOVED.search(finding.said))
+
+
 LIMITS: dict[str, Limit] = {
     "a side whose base is not clear is compared with each (landing.md, Bases)": _base_is_not_clear,
     "a diff has all of a filtered or deleted file (changes.md, Filtered files; Limits)": _diff_shows_a_whole_file,
     "undo needs --force for what a clean filter keeps out of Git (changes.md, undo)": _undo_keeps_hidden_content,
+    "split does not move what a clean filter keeps out of Git (isolation.md, split)": _split_keeps_hidden_content,
 }
 
 
