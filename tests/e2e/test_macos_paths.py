@@ -83,4 +83,5 @@ def test_the_hub_and_the_hooks_outlive_an_upgrade_by_homebrew(box, agent, tmp_pa
     box.stop_hub()
     box.write("src/a.py", "mine\n")
     assert agent.dry_run("git checkout -- .").decision == "ask"
+    agent.end_session()  # its hooks are children of the tests, so the commit would count as its own
     box.done("git", "commit", "-qam", "mine")

@@ -347,10 +347,13 @@ class _Change:
 
         An edit gives way to other steps if the hunk is not its own. Otherwise it stays, since a formatter may have run.
         """
+        if self._empties_file(hunk):
+            return self._by_words(hunk, self._suspects, at_work)
         absent = [suspect for suspect in self._edits if self._is_absent_edit(suspect)]
         unrelated = [suspect for suspect, edit in self._edits.items() if not edit.explains(hunk)]
+        rivals = [suspect for suspect in self._suspects if not _prints_other_text(suspect, hunk)]
         for edits, least in ((absent, Evidence.ANYTHING), (unrelated, Evidence.MENTION)):
-            others = [suspect for suspect in self._suspects if suspect not in edits]
+            others = [suspect for suspect in rivals if suspect not in edits]
             if edits and (finding := self._by_words(hunk, others, at_work)).evidence >= least:
                 return finding
         return self._by_words(hunk, self._suspects, at_work)
@@ -375,10 +378,13 @@ class _Change:
 
         finding = _best(map(judged, suspects))
         match finding.suspects:
-            # An empty file may be the middle of a write.
-            case [only] if only.step.self_contained and hunk != Hunk(0, len(self._old), hunk.new[:0]):
+            case [only] if only.step.self_contained and not self._empties_file(hunk):
                 return finding._replace(is_whole_edit=only in anchors or finding.evidence is Evidence.TARGET)
         return finding
+
+    def _empties_file(self, hunk: Hunk) -> bool:
+        """An empty file may be the middle of any write, so it tells nothing about the writer."""
+        return hunk == Hunk(0, len(self._old), hunk.new[:0])
 
     def _anchors(self, hunk: Hunk, at_work: Collection[Suspect]) -> Counter[Suspect]:
         """How many pairs of words of the hunk's lines each script quotes, if it names the file.
@@ -407,6 +413,12 @@ class _Change:
         # A replacement can end inside a word, and so make a new one.
         is_edit = any(line_matching.similar_pairs(old, hunk.new))
         return not is_edit and any(words.hashed([word]) not in suspect.step.text for word in unknown)
+
+
+def _prints_other_text(suspect: Suspect, hunk: Hunk) -> bool:
+    """Is it a step like ``echo`` whose text lacks the new lines of ``hunk``?"""
+    step = suspect.step
+    return step.is_literal and suspect.has_text and not all(_hashed(line) in step.text for line in hunk.new)
 
 
 def _explains_words(step: WritingStep, hunk: Hunk, gained: set[bytes], gone: set[bytes]) -> bool:

@@ -53,7 +53,7 @@ def test_hooks_for_claude_count_in_all_worktrees(box: Box, repo: Path) -> None:
 
 def test_codex_is_seen_to_skip_what_nobody_has_trusted(box: Box, repo: Path) -> None:
     """The definition that its users have trusted stays as it is: else all of them would have to trust it again."""
-    assert "until you have trusted them" in box.done("synapse-git", "agents", "install", "codex")
+    assert "type /hooks and trust them" in box.done("synapse-git", "agents", "install", "codex")
 
     def state() -> str:
         (found,) = box.synapse("agents", "status", "codex", "--project", "--json").json()["agents"]

@@ -119,3 +119,18 @@ def test_a_waiting_command_does_not_get_an_edit_that_shares_a_word_with_it(box: 
         box.write("src/a.py", "limit = 18\n", cwd=repo)
     waiting.event("PostToolBatch")
     box.done("git", "commit", "-qam", "mine", cwd=repo, env=editing.shell_env)
+
+
+@pytest.mark.parametrize("states", [["limit = 30\n"], ["", "limit = 30\n"]])
+def test_a_waiting_command_does_not_get_an_edit_that_you_changed_in_its_dialog(box: Box, repo: Path, states) -> None:
+    file = box.write("src/a.py", "limit = 12\n", cwd=repo)
+    box.done("git", "commit", "-qam", "limit", cwd=repo)
+    waiting, editing = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    assert waiting.begin_command("echo limit = 18 > src/a.py").ok
+    with editing.calling("Edit", file_path=str(file), old_string="limit = 12", new_string="most = 20"):
+        for text in states:
+            file.write_text(text)
+            box.synapse("diff")  # has the hub record it
+    waiting.event("PostToolBatch")
+    assert "# you" not in box.done("synapse-git", "diff")
+    assert "+limit = 30" in box.done("synapse-git", "diff", editing.name)
