@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.branches import ref_lookups
+from synapse_hub.guard.rules.branches import foreseen_refs
 from synapse_hub.guard.rules.branches.push_refspecs import HEADS, PushSettings, Update
 from synapse_hub.guard.rules.commands import own_commands
 from synapse_hub.guard.rules.model.facts import PushToMain
@@ -89,7 +89,7 @@ def _current_branch(scene: Scene, here: Checkout) -> str:
                 return ""
             case MovesHead("switch", target) if not git.commit_id(here.root, HEADS + target):
                 return ""
-    return ref_lookups.foreseen_branch(scene, here)
+    return foreseen_refs.current_branch(scene, here)
 
 
 def _overrides(scene: Scene, here: Checkout, current: str) -> dict[str, str | None]:

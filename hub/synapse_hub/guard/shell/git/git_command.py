@@ -444,7 +444,7 @@ def _branch(words: GitWords) -> Effects:
         if forced:
             yield MovesBranch(names[-1], source)
         if words.has("m", "M", "move"):
-            yield MovesHead("rename", source)
+            yield MovesHead("rename", source, names[-1])
     elif forced and names:
         yield MovesBranch(names[0], words.revision(1) or "HEAD")
     elif names and words.options <= {"q", "quiet", "no-track"}:

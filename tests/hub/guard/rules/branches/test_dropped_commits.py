@@ -33,6 +33,28 @@ def test_a_branch_is_not_rewound_by_switching_to_it_or_from_another_worktree(box
     assert verdicts(two, "git switch -c copy fix/task && git reset --hard HEAD~1") == ["allow"]
 
 
+def test_names_mean_what_the_earlier_steps_of_the_line_have_made_of_them(box, repo):
+    sh(box, repo, f"{ON_TASK}; git switch -q fix/task")
+    agent = SimulatedAgent(box, repo)
+    dropping = [
+        "git branch -m fix/task old && git switch -c fix/task main && git branch -D old",
+        "git branch -m old && git branch -m older && git switch main && git branch -D older",
+        "git checkout HEAD~1 && git branch -f fix/task",
+        "git checkout main && git checkout -B fix/task",
+        "git checkout main && git branch fresh && git branch -D fix/task",
+        "git branch copy && git reset --hard main && git branch -D copy",
+    ]
+    assert verdicts(agent, *dropping) == ["ask"] * len(dropping)
+    keeping = [
+        "git branch -m old && git switch -c fix/task main",
+        "git branch -m old && git switch main && git merge old && git branch -D old",
+        "git branch copy && git checkout main && git checkout -B fix/task",
+        "git checkout main && git checkout - && git checkout -B fix/task",
+        "git branch -D side && git branch side && git reset --hard main",
+    ]
+    assert verdicts(agent, *keeping) == ["allow"] * len(keeping)
+
+
 def test_a_branch_that_a_script_deletes_is_reported_with_the_way_back(box, repo):
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     assert one.run(ON_TASK).ok
