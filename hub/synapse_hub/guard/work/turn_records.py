@@ -98,8 +98,10 @@ class TurnRecords:
     ) -> None:
         """End the turn wherever it is recorded. Outside of ``home``, the answer goes where the prompt went."""
         self.follow_writes(agent, with_commits=True)
-        task = self._task(agent)
         before_tick = self._before_tick.pop(agent, None)
+        if before_tick and error and home:
+            self._record_failed_tick(agent, home)
+        task = self._task(agent)
         if before_tick and not task.histories:
             earlier, self._prompts[agent] = before_tick
             task = task._replace(turn_start=earlier.turn_start, histories=earlier.histories, goal=earlier.goal)
@@ -151,6 +153,14 @@ class TurnRecords:
         turn_ends.begin(store, agent)
         if len(task.histories) > 1:
             self._in_each(task.histories, lambda other: turns.link(other, agent, task.histories))
+
+    def _record_failed_tick(self, agent: str, home: Checkout) -> None:
+        """Make it a turn, so that `status` shows its error. One such turn is enough for a loop that keeps failing."""
+        task = self._task(agent)
+        if task.histories or task.failed:
+            return
+        with suppress(CheckoutError):
+            self._record(self._histories.of(home).store, agent, self._session_of(agent), task.turn_start, home)
 
     def _add_history(self, agent: str, name: str) -> AgentTask:
         with self._lock:  # parallel calls may each write in another repository

@@ -45,6 +45,14 @@ def test_a_tick_is_a_turn_only_if_it_changes_something(box, agent, prompt, marks
     assert box.done("git", "diff", "--name-only").split() == ["src/a.py"]
 
 
+def test_ticks_that_keep_failing_are_reported_once(box, agent):
+    for _ in range(3):
+        agent.event("UserPromptSubmit", prompt=TICK)
+        agent.event("StopFailure", error="rate_limit")
+    assert box.synapse("status").out.count(f"{agent.name} failed") == 1
+    assert sorted(prompts_of_turns(box)) == ["add the rebate", TICK]
+
+
 def test_the_text_of_a_schedule_is_a_request_if_the_person_is_known_to_have_typed_it(box, agent):
     agent.event("UserPromptSubmit", prompt=TICK, source="user")
     assert agent_tasks.of(box.env, agent.name).shown == TICK
