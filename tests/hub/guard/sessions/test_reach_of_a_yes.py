@@ -159,7 +159,9 @@ def test_a_yes_to_an_amend_is_none_for_the_makers_uncommitted_lines(box, agent):
 def test_one_yes_folds_your_edit_into_your_commit(box, agent):
     box.done("sh", "-ec", "echo x >draft.py; echo 'one = 1' >>src/a.py; git add .; git commit -qm 'my draft'")
     you_type(box, "two = 2")
-    result = say_yes(agent, open_dialog(agent, f"git reset -q --soft HEAD~1 && {COMMIT_ALL}"))
+    call = open_dialog(agent, f"git reset -q --soft HEAD~1 && {COMMIT_ALL}")
+    assert "The uncommitted work in src/a.py is committed too" in call.reason
+    result = say_yes(agent, call)
     assert (subject(box), box.done("git", "status", "--porcelain")) == ("all", ""), result.text
 
 

@@ -140,6 +140,14 @@ def degree_of_action(work: NamedWork) -> Degree:
     return {"commit": Degree.KEEP, "redo": Degree.EDIT, "split": Degree.EDIT}.get(work.action, Degree.DISCARD)
 
 
+def squash_warning(rewind: Rewind) -> str:
+    """Name the uncommitted work that an approved squash covers too; '' if there is none."""
+    if not rewind.unfinished:
+        return ""
+    files = phrases.paths(rewind.unfinished, _MAX_NAMED_FILES)
+    return f"The uncommitted work in {files} is committed too, if the call or a Git hook stages it."
+
+
 def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Deed:
     degree, verb = degree_of(loss), phrases.verb(loss)
     if (degree, verb) == (Degree.EDIT, "discard"):  # the question keeps that word for the worst
@@ -172,7 +180,8 @@ def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Deed:
         return Deed(f"rewrite {phrases.commits(rewind.commits) or 'commits'}, which is the base of", Degree.KEEP, root)
     commits = _commits_of(rewind.commits, harms)
     ids = tuple(commit.id for commit in commits)
-    return Deed("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH, commits=True)
+    deed = Deed("rewrite", Degree.KEEP, root, rewind.paths, _named(commits), ids, Topic.BRANCH, commits=True)
+    return deed._replace(warning=squash_warning(rewind))
 
 
 def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Deed:

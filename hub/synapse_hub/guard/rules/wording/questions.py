@@ -71,6 +71,8 @@ def _of_person(objection: Objection, reader: Reader, add_contents: AddContents, 
         return [stake if fact.context.is_foreseen else stake._replace(as_of=0.0)]
     explanation = reasons.of(objection, reader)
     question = "\n".join([explanation.reason, *explanation.details])
+    if isinstance(fact, Rewind) and fact.unfinished:
+        question += f"\n{deeds.squash_warning(fact)}"
     match fact:
         case Question(stake):
             return [stake]

@@ -193,6 +193,14 @@ def test_one_yes_squashes_its_commits_and_it_is_told(box, writer, reviewer):
     assert 'rewrite your commits "y", "x"' in writer.heard_by_next_call()
 
 
+def test_the_question_about_a_squash_names_the_uncommitted_work_that_it_may_take(box, writer, reviewer):
+    commit_twice(writer)
+    writer.play_turn("go on", ["echo unfinished >>y"])
+    done = insist(reviewer, "git reset -q HEAD~2 && git add x && git commit -qm x && git add y && git commit -qm y")
+    assert "The uncommitted work in y is committed too" in done.question
+    assert box.done("git", "show", "HEAD:y") == "y\nunfinished\n"
+
+
 def test_a_yes_to_dropping_one_branch_lets_no_script_drop_another(box, writer, reviewer):
     box.done("synapse-git", "install", "--strict")
     draft = "git switch -qc {0} && echo {0} >{0} && git add {0} && git commit -qm {0} && git switch -q -"
