@@ -31,7 +31,7 @@ from synapse_hub.guard.rules.model.facts import (
     Stash,
 )
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.rules.stash import stash_lookups
+from synapse_hub.guard.rules.stash import stash_lookups, stash_states
 from synapse_hub.guard.shell.model.effects import (
     Administers,
     Cleans,
@@ -77,9 +77,18 @@ def findings(scene: Scene, step: Step) -> list[Finding]:
         return []  # there is nothing to abort
     scene.current = step
     found = [Finding(step.name, fact, correction) for effect in step.effects for fact in _facts(scene, step, effect)]
+    found += [Finding(step.name, loss, correction) for loss in replaced_ignored.by(scene, step, _stash_entries)]
     if not futile:
         scene.earlier.append(step)
     return found
+
+
+def _stash_entries(scene: Scene, here: Checkout, effect: TakesStash) -> set[stash_states.Entry]:
+    """The entries that the current step may take, however the earlier steps turn out."""
+    entries = set[stash_states.Entry]()
+    for state in stash_states.possible(scene, here):
+        entries.update(stash_states.candidates(here, scene.current, effect, state))
+    return entries
 
 
 def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
@@ -90,7 +99,6 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
         if step.directory and (here := scene.checkout(step.directory)):
             for fact in _in_checkout(scene, here, step.directory, effect):
                 yield _with_place(scene, here, fact)
-            yield from replaced_ignored.by(scene, here, effect)
             yield from landing_lookups.merged_by_hand(scene, here, effect)
         return
     match effect:

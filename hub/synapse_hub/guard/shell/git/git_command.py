@@ -130,8 +130,13 @@ def _restore(words: GitWords) -> Effects:
     elif words.pathspecs():
         source = words.has("s", "source", "ours", "theirs", "m", "merge") or staged
         options = _restore_options(words, words.all_values("s", "source"), staged=staged)
+        revision = words.value("s", "source") if words.has("s", "source") else "HEAD"
         yield Discards(
-            words.pathspecs(), source="commit" if source else "index", submodules=words.submodules(), options=options
+            words.pathspecs(),
+            source="commit" if source else "index",
+            submodules=words.submodules(),
+            options=options,
+            revision=revision or UNKNOWN_REVISION,
         )
 
 
@@ -151,7 +156,7 @@ def _reset(words: GitWords) -> Effects:
     rewinds = (Rewinds(target, words.has("hard", "merge", "keep")),) if target and target not in _HERE else ()
     if words.has("hard", "merge", "keep", "soft"):
         if words.has("hard"):
-            yield Discards(submodules=words.submodules())
+            yield Discards(submodules=words.submodules(), revision=target or "HEAD")
         elif words.has("merge"):
             yield GivesUp("staged")
         if not words.has("merge"):  # that is an abort, which is judged by what it discards
@@ -198,7 +203,10 @@ def _sparse_checkout(words: GitWords) -> Effects:
 def _remove(words: GitWords) -> Effects:
     if words.has("n", "dry-run") or not words.pathspecs():
         return
-    yield Unstages(words.pathspecs()) if words.has("cached") else Discards(words.pathspecs(), submodules="too")
+    if words.has("cached"):
+        yield Unstages(words.pathspecs())
+    else:
+        yield Discards(words.pathspecs(), submodules="too", revision="")
     yield Stages(named=words.named_files())
     if not words.has("cached", "f", "force"):
         yield Requires("unmodified files", words.pathspecs())
@@ -228,7 +236,7 @@ def _read_tree(words: GitWords) -> Effects:
     if words.has("n", "dry-run", "index-output"):
         return
     if words.has("u") and words.has("reset"):
-        yield Discards(submodules=words.submodules())
+        yield Discards(submodules=words.submodules(), revision=words.revision(0))
     elif not words.has("m", "prefix"):
         yield Unstages()
     yield Stages()
@@ -264,7 +272,7 @@ def _stash(words: GitWords) -> Effects:
         case "apply" | "pop" | "drop" | "clear":
             yield TakesStash(entry, verb, restores_index=words.has("index"))
         case "branch":
-            yield MovesHead("switch")
+            yield MovesHead("switch", start=f"{entry}^")
             yield TakesStash(entry, "pop", restores_index=True)
 
 
@@ -314,7 +322,8 @@ def _checkout(words: GitWords) -> Effects:
         options=_restore_options(words),
     )
     with_source = _restore_options(words, words.operands[:1], staged=True)
-    of_commit = (Discards(words.pathspecs(1), submodules=submodules, options=with_source), Stages())
+    overwrites = Discards(words.pathspecs(1), submodules=submodules, options=with_source, revision=words.revision(0))
+    of_commit = (overwrites, Stages())
     if words.has("b", "B", "orphan", "detach"):
         yield from _switch(words)
     elif words.separated and words.pathspecs(words.before_separator):
@@ -330,7 +339,7 @@ def _checkout(words: GitWords) -> Effects:
 def _switch(words: GitWords) -> Effects:
     start = words.revision(0)
     if words.has("f", "force", "discard-changes"):
-        yield Discards(submodules=words.submodules())
+        yield Discards(submodules=words.submodules(), revision=start or "HEAD")
     if branch := words.value("B", "C", "force-create"):
         yield MovesBranch(branch, start or "HEAD", unchecked=True)  # Git checks other worktrees only since 2.44
     merges = words.has("m", "merge", "conflict")
@@ -338,7 +347,7 @@ def _switch(words: GitWords) -> Effects:
         name = words.value("b", "B", "c", "C", "create", "force-create")
         yield MovesHead("new branch", start or "HEAD", name or "", merges)
     elif words.has("orphan", "detach", "d"):
-        yield MovesHead("switch", merges=merges)
+        yield MovesHead("switch", merges=merges, start=start or "HEAD")
     elif start and start not in _HERE:
         yield MovesHead("switch", start, merges=merges)
     else:
@@ -389,9 +398,12 @@ def _rebase(words: GitWords) -> Effects:
         yield from _in_progress(words)
     else:
         is_plain = len(words.operands) < 2 and not words.has("i", "interactive", "onto", "root", "x", "exec")
-        stash = _stash_around(words, words.revision(0) or "@{upstream}", is_plain=is_plain)
+        upstream = words.revision(0) or "@{upstream}"
+        stash = _stash_around(words, upstream, is_plain=is_plain)
         yield from _autostash(words, "rebase.autostash", stash)
-        yield MovesHead("rebase", brings=stash.reapplied_after)
+        start = words.value("onto") if words.has("onto", "root", "keep-base") else upstream
+        replays = (upstream, words.revision(1)) if words.revision(1) else None
+        yield MovesHead("rebase", brings=stash.reapplied_after, start=start or UNKNOWN_REVISION, replays=replays)
         if words.value("onto") and words.revision(0):
             yield CutsOut(words.value("onto"), words.revision(0), words.revision(1))
         yield Requires("clean checkout")

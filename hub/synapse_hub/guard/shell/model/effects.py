@@ -54,6 +54,7 @@ class Discards:
     ``spelled_out``: no pathspec came from a wildcard of the shell or from a listing.
     ``reapplied_after``: for an autostash, the revision that is merged in before the changes come back.
     ``options``: those that advice repeats, as ``git restore`` or ``git stash push`` takes them.
+    ``revision``: the commit whose files are written, unless ``source`` is the index; '' if files are only removed.
     """
 
     pathspecs: tuple[str, ...] = EVERYTHING
@@ -63,6 +64,7 @@ class Discards:
     spelled_out: bool = True
     reapplied_after: str = ""
     options: tuple[str, ...] = field(default=(), compare=False)
+    revision: str = field(default="HEAD", compare=False)
 
 
 @dataclass(frozen=True)
@@ -128,6 +130,8 @@ class MovesHead:
     ``name``: that of a new branch, '' if only the shell knows it. ``merges``: uncommitted changes may conflict.
     ``checks_files``: Git refuses the switch if it would overwrite an edit.
     ``brings``: for a pull or a rebase, the revision whose plain merge gives the same files.
+    ``start``: the commit that a rebase, or a switch without a ``target``, checks out.
+    ``replays``: for a rebase that names its branch, the upstream and that branch.
     """
 
     how: Literal["switch", "new branch", "rename", "pull", "rebase", "bisect"]
@@ -136,6 +140,8 @@ class MovesHead:
     merges: bool = False
     checks_files: bool = field(default=True, compare=False)
     brings: str = field(default=UNKNOWN_REVISION, compare=False)
+    start: str = field(default=UNKNOWN_REVISION, compare=False)
+    replays: tuple[str, str] | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)

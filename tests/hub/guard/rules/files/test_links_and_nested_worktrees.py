@@ -53,12 +53,18 @@ def test_whatever_brings_the_link_is_judged_as_a_removal(box, repo, data):
         repo,
         f"git worktree remove {repo}-two; git remote add origin .; git update-ref refs/remotes/origin/far two",
     )
+    sh(box, repo, "git branch behind; git branch -qu two behind")
     agent = SimulatedAgent(box, repo)
     bringing = ["merge two", "pull . two", "pull origin far", "switch two", "switch far", "switch -c new two"]
     bringing += ["rebase two", "reset --hard two", "cherry-pick two", "cherry-pick main..two"]
+    bringing += ["checkout two -- .", "restore --source two 'd*'", "-C src restore -s two ..", "checkout --detach two"]
+    bringing += ["checkout -f --detach two", "rebase main two", "rebase --onto two main", "read-tree -u --reset two"]
+    bringing += ["switch behind && git pull", "branch new two && git merge new", "reset two && git restore ."]
     for command in bringing:
         assert "the user's data/labels.csv" in agent.dry_run(f"git {command}").question, command
     harmless = ["git merge side", "git switch side", "git reset --soft two", "git switch -c new"]
+    harmless += ["git checkout two -- src", "git restore -s two . ':!data'", "git restore --staged -s two ."]
+    harmless += ["git checkout --detach two~", "git rebase main side", "git switch behind && git switch - && git pull"]
     assert verdicts(agent, *harmless) == ["allow"] * len(harmless)
 
     agent.run("git merge -q two", yes=True)
@@ -66,6 +72,26 @@ def test_whatever_brings_the_link_is_judged_as_a_removal(box, repo, data):
     sh(box, repo, advice.partition("try again: ")[2])
     box.done("synapse-git", "recover", "data/labels.csv", cwd=repo)
     assert (data / "labels.csv").read_text() == "labelled\n"
+
+    # HEAD has the link now, and the folder is back in its place.
+    for command in ("git restore .", "git reset --hard", "git stash"):
+        assert "data/labels.csv" in agent.dry_run(command).question, command
+
+
+def test_a_stash_replaces_the_folder_only_with_a_link_that_was_staged(box, repo, data):
+    agent = SimulatedAgent(box, repo)
+    agent.run(f"git worktree add -q {repo}-two")
+    agent.run(f"ln -s {data} {repo}-two/data")
+    there = f"git -C {repo}-two"
+    assert "data/labels.csv" in agent.dry_run(f"{there} add -A && {there} stash && git stash pop").question
+
+    agent.run(f"{there} stash -u && ! git stash pop")
+    agent.run("! git stash apply")
+    assert (data / "labels.csv").exists()
+
+    agent.run(f"{there} stash pop && {there} add -A && {there} stash")
+    for command in ("git stash pop", "git stash apply 0", "git stash branch new"):
+        assert "data/labels.csv" in agent.dry_run(command).question, command
 
 
 def test_a_merge_that_only_adds_to_an_ignored_folder_passes(box, repo, data):

@@ -1,0 +1,116 @@
+"""List the files that a Git command writes into a checkout, from a commit, the index or the stash."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Collection, Iterator, Sequence
+from typing import Protocol, TypeAlias
+
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.files import file_lookups
+from synapse_hub.guard.rules.files.line_revisions import LineRevisions
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.effects import UNKNOWN_PATHSPEC, Discards, Merges, MovesHead, Rewinds, TakesStash
+
+BringsFiles: TypeAlias = Discards | Merges | MovesHead | Rewinds | TakesStash
+
+_NAMES = ("--name-only", "-z", "--no-renames", "--no-relative", "--ignore-submodules")
+
+
+class PlannedStash(Protocol):
+    """A stash entry that the command line makes in ``place``, with the absolute ``paths`` of its files."""
+
+    @property
+    def place(self) -> Checkout: ...
+
+    @property
+    def paths(self) -> frozenset[str]: ...
+
+
+# Finds the entries that a step may take. One that exists already is given as its commit.
+StashLookup: TypeAlias = Callable[[Scene, Checkout, TakesStash], Collection[str | PlannedStash]]
+
+
+def find(scene: Scene, here: Checkout, effects: Sequence[BringsFiles], stash_entries: StashLookup) -> set[str]:
+    """The paths at which these effects of the current step create a file or a link. Raises: CheckoutError."""
+    revisions = LineRevisions(here)
+    for step, earlier in scene.earlier_effects(here):
+        revisions.follow(step, earlier)
+    paths = set[str]()
+    for effect in effects:
+        if isinstance(effect, Discards):
+            paths.update(_restored(scene.current.directory, revisions, effect))
+        elif isinstance(effect, TakesStash):
+            paths.update(_unstashed(scene, here, effect, stash_entries))
+        else:
+            paths.update(_from_commits(here, revisions, effect))
+    return paths
+
+
+def _from_commits(here: Checkout, revisions: LineRevisions, effect: Merges | MovesHead | Rewinds) -> Iterator[str]:
+    if isinstance(effect, Merges) and effect.verb != "merge":
+        kind = "D" if effect.verb == "revert" else "A"
+        for revision in effect.revisions:
+            log = ("log", "--no-walk", "--no-show-signature", "--format=", f"--diff-filter={kind}")
+            yield from _list(here.root, log, revisions.resolve(revision), "--")
+    else:
+        for span in _spans(effect):
+            yield from _added(here, revisions.resolve(span))
+
+
+def _spans(effect: Merges | MovesHead | Rewinds) -> list[str]:
+    """The diffs that ``effect`` applies: two dots for a commit that is checked out, three for one that is merged."""
+    match effect:
+        case Merges(revisions=revisions):
+            return [f"HEAD...{revision}" for revision in revisions]
+        case MovesHead("pull", target):
+            return [f"HEAD...{target.removeprefix('./')}"]
+        case MovesHead("rebase", start=start, replays=(upstream, branch)):
+            return [f"HEAD..{start}", f"{upstream}...{branch}"]
+        case MovesHead("rebase" | "switch" | "new branch", target, start=start, checks_files=True) if target != "HEAD":
+            return [f"HEAD..{target or start}"]
+        case Rewinds(target, with_content=True):
+            return [f"HEAD..{target}"]
+        case _:
+            return []
+
+
+def _restored(directory: str, revisions: LineRevisions, effect: Discards) -> list[str]:
+    """The files that the source of ``effect`` has, and the checkout lacks."""
+    pathspecs = [pathspec for pathspec in effect.pathspecs if pathspec != UNKNOWN_PATHSPEC]
+    if not pathspecs or not effect.revision or effect.submodules == "only":
+        return []
+    revision = revisions.resolve(effect.revision)
+    if effect.source == "index" and revision == "HEAD":
+        return _list(directory, ("diff-files", "--diff-filter=D"), "--", *pathspecs)
+    return _list(directory, ("diff-index", "--diff-filter=D"), revision, "--", *pathspecs)
+
+
+def _unstashed(scene: Scene, here: Checkout, effect: TakesStash, stash_entries: StashLookup) -> Iterator[str]:
+    """The new files of each entry that ``effect`` may apply. Git overwrites nothing with an entry's untracked files."""
+    if effect.verb not in ("apply", "pop"):
+        return
+    entries = stash_entries(scene, here, effect)
+    for entry in entries or {effect.entry}:  # a commit can be applied that is not in the stash
+        if isinstance(entry, str):
+            yield from _added(here, f"{entry}^..{entry}")
+        elif entry.place.root != here.root:
+            yield from _tracked_files(scene, entry)
+
+
+def _tracked_files(scene: Scene, push: PlannedStash) -> Iterator[str]:
+    """The tracked files of a stash entry that the command line has yet to make."""
+    for path in file_lookups.doomed(scene, push.place, push.place.root, Discards()):
+        full_path = f"{push.place.root}/{path}"
+        if full_path in push.paths and os.path.lexists(full_path):
+            yield path
+
+
+def _added(here: Checkout, span: str) -> list[str]:
+    return _list(here.root, ("diff", "--diff-filter=A"), span, "--")
+
+
+def _list(directory: str, command: Sequence[str], *operands: str) -> list[str]:
+    """Run a Git command that lists paths. An unknown revision or a wrong pathspec gives none."""
+    return git.output(directory, *command, *_NAMES, "--end-of-options", *operands, ok=(0, 128)).split("\0")[:-1]
