@@ -103,13 +103,16 @@ class Dormancy:
     # ---- waking ----
 
     def poll_git(self) -> None:
-        """Wake the worktrees in which Git has done something. It costs one `stat` for each."""
+        """Wake the worktrees in which Git has done something, or that are gone. It costs two `stat`s for each."""
         for git_dir, worktree in self._dormant.copy().items():
+            if not os.path.lexists(f"{worktree.root}/.git"):
+                self._wake(worktree.root, git_dir)
+                continue
             git_stamp = files.written_at(git_dir)
             if git_stamp == worktree.git_stamp:
                 continue
             worktree.git_stamp = git_stamp
-            if not git_stamp:  # it was removed, and its ignored files may be lost
+            if not git_stamp:  # Git has forgotten it
                 worktree.inspected_at = 0.0
             elif not unused_worktrees.is_unused(git_dir):
                 self.forget(worktree.root, git_dir)
@@ -125,9 +128,23 @@ class Dormancy:
         for git_dir, worktree in self._dormant.copy().items():
             if worktree.root in around or f"{worktree.root}/".startswith(prefixes):
                 self.note_use(worktree.root)
-                self.forget(worktree.root, git_dir)
+                self._wake(worktree.root, git_dir)
                 has_woken = True
         return has_woken
+
+    def _wake(self, root: str, git_dir: str) -> None:
+        if self._is_deleted_with_files(root, git_dir):
+            # The next sync would not discover it, and records its files as lost only if it has a watcher.
+            self._repository.watcher_at(root, git_dir)
+        self.forget(root, git_dir)
+
+    def _is_deleted_with_files(self, root: str, git_dir: str) -> bool:
+        """Is the worktree gone, while the history still has files of it, such as ``.env``?"""
+        if os.path.lexists(f"{root}/.git") or _was_moved(root, git_dir):
+            return False
+        store = self._repository.store
+        known = store.worktree_at(root)
+        return bool(known and store.paths(known.id))
 
     def forget(self, root: str, git_dir: str) -> None:
         """The worktree is not dormant any more. Its root has changed if it was moved."""
@@ -228,9 +245,7 @@ class Dormancy:
             if not _confirm_unchanged(store, root, git_dir):
                 self._record(root, git_dir)
             return
-        known = store.worktree_at(root)
-        is_deleted = not os.path.lexists(f"{root}/.git") and not _was_moved(root, git_dir)
-        if is_deleted and known and store.paths(known.id):
+        if self._is_deleted_with_files(root, git_dir):
             self._record(root, git_dir)
         else:
             self.forget(root, git_dir)

@@ -88,6 +88,19 @@ def test_an_ignored_file_is_copied_and_keeps_nothing_awake(box, history, old, mo
     assert not removal.after.mode and history.store.blobs.get(removal.before.blob) == b"KEY=2\n"
 
 
+@pytest.mark.parametrize(("remove", "is_named"), [("rm -rf", False), ("rm -rf", True), ("git worktree remove", False)])
+def test_its_deletion_is_recorded_without_waiting_for_an_inspection(box, history, old, remove, is_named):
+    box.write("my.env", "KEY=1\n", cwd=old)
+    history.dormancy.inspect_due()
+    until(lambda: not awake_after_retiring(history))
+    box.done(*remove.split(), old)
+    if is_named:
+        history.dormancy.wake([str(old)])
+    history.sync({}, thorough=True)
+    removal = history.store.latest_entries_of(history.store.worktree(str(old)).id, "my.env", 1)[0].entry
+    assert not removal.after.mode and history.store.blobs.get(removal.before.blob) == b"KEY=1\n"
+
+
 @pytest.mark.parametrize("command", ["git commit -q --allow-empty -m more", "git switch -qc other"])
 def test_git_wakes_it(box, history, old, command):
     box.done("sh", "-c", command, cwd=old)
