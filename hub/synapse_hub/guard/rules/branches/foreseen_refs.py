@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from typing import NamedTuple
 
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.head.head_route import HeadRoute
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import Commits, MovesHead, Rewinds
-
-_FROM_HEAD = re.compile(r"(?:HEAD|@)(?P<suffix>[~^].*|)")
 
 
 class ForeseenHead(NamedTuple):
@@ -40,18 +36,6 @@ def current_branch(scene: Scene, here: Checkout) -> str:
     """The branch that will be checked out; '' for none or a new one."""
     found = head(scene, here)
     return found.branch if found else ""
-
-
-def commit_id(scene: Scene, here: Checkout, revision: str) -> str:
-    """The commit that ``revision`` will name after the earlier switches; '' if that is not known."""
-    relative = _FROM_HEAD.fullmatch(revision)
-    if not relative:
-        return git.commit_id(here.root, revision)
-    route = HeadRoute(here)
-    for step, effect in scene.earlier_effects(here):
-        if isinstance(effect, MovesHead):
-            route.follow(step, effect)
-    return git.commit_id(here.root, route.position.start + relative["suffix"])
 
 
 def present_name(scene: Scene, here: Checkout, branch: str) -> str:

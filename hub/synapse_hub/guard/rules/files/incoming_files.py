@@ -9,7 +9,7 @@ from typing import Protocol, TypeAlias
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups
-from synapse_hub.guard.rules.files.line_revisions import LineRevisions
+from synapse_hub.guard.rules.head.line_revisions import LineRevisions
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import UNKNOWN_PATHSPEC, Discards, Merges, MovesHead, Rewinds, TakesStash
 
@@ -34,9 +34,7 @@ StashLookup: TypeAlias = Callable[[Scene, Checkout, TakesStash], Collection[str 
 
 def find(scene: Scene, here: Checkout, effects: Sequence[BringsFiles], stash_entries: StashLookup) -> set[str]:
     """The paths at which these effects of the current step create a file or a link. Raises: CheckoutError."""
-    revisions = LineRevisions(here)
-    for step, earlier in scene.earlier_effects(here):
-        revisions.follow(step, earlier)
+    revisions = LineRevisions(scene, here)
     paths = set[str]()
     for effect in effects:
         if isinstance(effect, Discards):

@@ -5,12 +5,19 @@ from __future__ import annotations
 import re
 
 from synapse_git.repo import git, remotes
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.head.head_route import HeadRoute, Position
+from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Effect, Keeps, MovesBranch, MovesHead, Rewinds, Step
 
 
 class LineRevisions(HeadRoute):
     """Also follows the steps that detach HEAD, or that set a ref without changing a file."""
+
+    def __init__(self, scene: Scene, here: Checkout) -> None:
+        super().__init__(here)
+        for step, effect in scene.earlier_effects(here):
+            self.follow(step, effect)
 
     def follow(self, step: Step, effect: Effect) -> None:
         match effect:
