@@ -67,7 +67,10 @@ class WorkOwners:
         return {path: state for path in (*paths, *inner) if (state := store.file(worktree, path))}
 
     def surviving(self, here: Checkout, paths: Sequence[str], doomed: Collection[str]) -> set[str]:
-        """Those of ``paths`` whose very content is on a branch, or in a copy that is not among the ``doomed`` files."""
+        """Those of ``paths`` whose very content is on a branch, or in a copy that is not among the ``doomed`` files.
+
+        Those are absolute, with the links in their checkout's root resolved.
+        """
         recorder = self.checkout(here).recorder
         states = {path: state for path in paths if (state := recorder.store.file(recorder.id, path))}
         blobs = {path: one for path, one in states.items() if one.copy.blob and one.copy.size and not one.pending}
@@ -165,10 +168,10 @@ def _has_a_copy(recorder: Recorder, path: str, state: FileState, doomed: Collect
     """A copy has the file's name in its own, so that its owner would find it."""
     for number, other in recorder.store.files_with_content(state.copy.blob):
         twin = recorder.store.file(number, other)
-        if (number == recorder.id and other in doomed) or os.path.basename(path) not in os.path.basename(other):
+        full = f"{os.path.realpath(recorder.store.root_of(number))}/{other}"
+        if full in doomed or os.path.basename(path) not in os.path.basename(other):
             continue
         with suppress(OSError):
-            full = f"{recorder.store.root_of(number)}/{other}"
             if twin and not twin.pending and os.lstat(full).st_ctime_ns == twin.stamp.changed_ns:
                 return True
     return False

@@ -243,3 +243,11 @@ def test_a_fetched_branch_without_its_trees_does_not_keep_a_discard_from_being_j
     """,
     )
     assert "the user's uncommitted edits in src/a.py" in SimulatedAgent(box, repo).dry_run("git restore .").question
+
+
+def test_two_copies_of_your_edit_do_not_both_go_unasked(box, repo):
+    sh(box, repo, f"git worktree add -q {repo}-w side; echo mine | tee src/a.py >{repo}-w/src/a.py")
+    box.synapse("diff", cwd=f"{repo}-w")  # has the hub record it
+    agent = SimulatedAgent(box, repo)
+    both = f"git reset --hard && git -C {repo}-w reset --hard"
+    assert verdicts(agent, "git reset --hard", both) == ["allow", "ask"]
