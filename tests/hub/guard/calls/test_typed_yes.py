@@ -77,6 +77,27 @@ def test_the_word_covers_what_was_shown_and_one_retry(box, repo, chat):
     assert box.done("synapse-git", "turns", "--all").count("allow") == 0
 
 
+def test_only_the_rest_of_a_half_run_line_is_shown(box, chat):
+    rest = "git commit -qm second"
+    assert "do not repeat all of it" in chat.run(f"git commit -q --allow-empty -m first && git add -A && {rest}")
+    assert "type just `allow`" in chat.run(rest)
+    shown = chat.stop()
+    assert f"$ {rest}" in shown
+    assert "-m first" not in shown
+    box.done("synapse-git", "allow")
+    assert chat.run(rest) == ""
+    assert not box.done("git", "status", "--porcelain")
+
+
+def test_a_script_that_commits_twice_can_still_be_allowed(box, chat):
+    script = box.write("twice.sh", "git commit -q --allow-empty -m first && git commit -qam second", cwd=box.home)
+    line = f"sh {script}"
+    assert "run that script again" in chat.run(line)
+    assert "type just `allow`" in chat.run(line)
+    box.done("synapse-git", "allow")
+    assert chat.run(line) == ""
+
+
 @pytest.mark.real_deadlines
 def test_a_word_that_was_typed_ahead_allows_nothing_and_says_so(chat):
     chat.run(RESET)

@@ -262,6 +262,16 @@ def test_the_log_quotes_the_whole_question(box, agent):
 # ---- calls ----
 
 
+def test_a_half_run_line_is_finished_without_its_first_steps(box, agent):
+    you_type(box, "mine = 1")
+    rest = f"sh {box.write('save.sh', COMMIT_ALL, cwd=box.home)}"
+    for first in ("git switch -qc feat", "git branch backup", "git tag v1", "git commit -q --allow-empty -m first"):
+        assert "do not repeat all of it" in agent.run(f"{first} && {rest}", check=False).result.text, first
+    assert "they will be asked" in agent.run(rest, check=False).result.text
+    assert agent.run(rest, yes=True).question
+    assert subject(box) == "all"
+
+
 class Job:
     """A script that runs ``command`` once it is released."""
 
