@@ -143,6 +143,24 @@ def test_an_approved_drop_of_stashed_edits_needs_nobody(box, agent, is_stashed):
     assert not needs_you(box)
 
 
+def test_an_approved_clear_covers_only_the_shown_entries_of_unrecorded_work(box, agent):
+    holder = prompted(box)
+    holder.run("echo 'first = 1' >>src/a.py && git stash -q")
+    holder.event("Stop")
+    say_yes(agent, open_dialog(agent, "git stash clear"))
+    agent.run("true")
+    assert not needs_you(box)
+    assert "Bring it back" not in holder.heard_by_next_call()
+
+    box.done("sh", "-ec", "echo 'shown = 2' >>src/a.py; git stash -q")
+    call = open_dialog(agent, "git stash clear")
+    box.done("sh", "-ec", "echo 'later = 3' >>src/b.py; git stash -q")
+    holder.run("touch scratch.py")  # has the hub list the new entry
+    say_yes(agent, call)
+    until(lambda: needs_you(box))
+    assert "src/a.py" not in box.done("synapse-git", "status")
+
+
 # ---- commits ----
 
 
