@@ -1,0 +1,129 @@
+"""Find out which commits, stash entries, worktrees and processes an approved call has really taken.
+
+Its exit status does not tell: a line may fail after its reset, or succeed without reaching it.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
+
+from synapse_git.base import processes
+from synapse_git.repo import git, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.facts import (
+    DroppedCommits,
+    Fact,
+    Operation,
+    Rewind,
+    SignalledProcesses,
+    Stash,
+    UsedWorktree,
+)
+from synapse_hub.guard.work import git_operation
+from synapse_hub.guard.work.checkouts import Checkouts
+
+# `kill` returns before the process has exited.
+_EXIT_WAIT_S = 0.3
+_POLL_S = 0.02
+
+FindTaken = Callable[[], set[str]]
+"""Lists what is gone by now: commits, stash entries, PIDs, or the root of a checkout. Raises: CheckoutError."""
+
+
+def watch(checkouts: Checkouts, fact: Fact) -> FindTaken:
+    """Note the state of what ``fact`` is about, before its call runs. Raises: CheckoutError."""
+    match fact:
+        case Rewind() | DroppedCommits():
+            return _WatchedCommits(checkouts.at(fact.place.root).common_dir, fact).taken
+        case Stash(place=place):
+            common_dir = checkouts.at(place.root).common_dir
+            return partial(_dropped_entries, common_dir, refs.stash(common_dir))
+        case Operation(place=place):
+            here = checkouts.at(place.root)
+            return partial(_disturbed_checkout, here, _operation_state(here))
+        case UsedWorktree(place=place):
+            return partial(_removed_worktree, place.root)
+        case SignalledProcesses(foreign):
+            starts = {}
+            for process in foreign:
+                if running := processes.look_up(process.pid):
+                    starts[process.pid] = running.start
+            return partial(_exited, starts)
+        case _:
+            return set
+
+
+class _WatchedCommits:
+    """A commit is taken if it has left the branch in question, or the last branch or HEAD that had it."""
+
+    def __init__(self, common_dir: str, fact: Rewind | DroppedCommits) -> None:
+        self._common_dir = common_dir
+        self._commits = {commit.id for commit in fact.commits}
+        self._is_remote = False
+        self._named_ref = ""
+        if isinstance(fact, DroppedCommits):
+            self._is_remote = bool(fact.remote)
+            folder = f"refs/remotes/{fact.remote}" if fact.remote else "refs/heads"
+            self._named_ref = f"{folder}/{fact.branch}"
+        self._tips_before = self._tips()
+        if self._named_ref in self._tips_before:
+            self._tips_before = {self._named_ref: self._tips_before[self._named_ref]}
+        self._unreachable_before = self._unreachable()
+
+    def taken(self) -> set[str]:
+        taken = self._unreachable() - self._unreachable_before
+        tips = self._tips()
+        for ref, old in self._tips_before.items():
+            new = tips.get(ref)
+            if new is None and ref == self._named_ref:
+                return self._commits
+            if new is not None and new != old:
+                taken |= self._among(old, "--not", new)
+        return taken
+
+    def _tips(self) -> dict[str, str]:
+        folder = "refs/remotes" if self._is_remote else "refs/heads"
+        listed = git.output(self._common_dir, "for-each-ref", "--format=%(objectname) %(refname)", folder)
+        tips = {}
+        for line in listed.splitlines():
+            commit, _, ref = line.partition(" ")
+            tips[ref] = commit
+        return tips
+
+    def _unreachable(self) -> set[str]:
+        if self._is_remote:
+            return self._among(*self._commits, "--not", "--remotes")
+        # Without the refs, --all stands for the HEAD of each worktree.
+        return self._among(*self._commits, "--not", "--branches", "--exclude=refs/*", "--all")
+
+    def _among(self, *revisions: str) -> set[str]:
+        listed = git.output(self._common_dir, "rev-list", "--ignore-missing", *revisions, "--")
+        return self._commits.intersection(listed.split())
+
+
+def _dropped_entries(common_dir: str, before: Collection[str]) -> set[str]:
+    return set(before).difference(refs.stash(common_dir))
+
+
+def _operation_state(here: Checkout) -> tuple[set[str], str]:
+    return git_operation.operation_keys(here.git_dir), refs.head(here.git_dir)
+
+
+def _disturbed_checkout(here: Checkout, before: tuple[set[str], str]) -> set[str]:
+    return set() if _operation_state(here) == before else {here.root}
+
+
+def _removed_worktree(root: str) -> set[str]:
+    return set() if os.path.lexists(f"{root}/.git") else {root}
+
+
+def _exited(starts: Mapping[int, str]) -> set[str]:
+    deadline = time.monotonic() + _EXIT_WAIT_S
+    while True:
+        exited = {str(pid) for pid, start in starts.items() if not processes.is_running(pid, start)}
+        if len(exited) == len(starts) or time.monotonic() > deadline:
+            return exited
+        time.sleep(_POLL_S)
