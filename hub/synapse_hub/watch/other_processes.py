@@ -46,13 +46,13 @@ def descendants(agent_pid: int, since: float) -> list[Descendant]:
     started = []
     for process in below:
         with suppress(psutil.Error, OSError):
-            began = process.create_time()
+            began = _started_at(process.pid)
             if (
                 began >= since - START_PRECISION_S
                 and not _is_ours(process)
                 and (known := processes.look_up(process.pid))
             ):
-                parent_began = 0.0 if known.parent == agent_pid else psutil.Process(known.parent).create_time()
+                parent_began = 0.0 if known.parent == agent_pid else _started_at(known.parent)
                 line = processes.command_line(process.pid)
                 started.append(Descendant(process.pid, known.start, began, parent_began, line))
     return started
@@ -84,7 +84,7 @@ def shell_started_at(pid: int, agent_pid: int) -> float | None:
         process = psutil.Process(pid)
         for one in (process, *process.parents()):
             if one.ppid() == agent_pid:
-                return one.create_time() - START_PRECISION_S
+                return _started_at(one.pid) - START_PRECISION_S
     return None
 
 
@@ -101,6 +101,14 @@ def hooks_are_running(root: str, git_dir: str) -> bool:
             if names[0] == "git" and "commit" in words and process.children() and not in_editor:
                 return True
     return False
+
+
+def _started_at(pid: int) -> float:
+    """On Linux psutil's time is up to a second early, since it rounds the boot time down. Raises: psutil.Error."""
+    began = processes.started_at(pid)
+    if began is None:
+        raise psutil.NoSuchProcess(pid)
+    return began
 
 
 def _in_checkout(root: str) -> Iterator[tuple[psutil.Process, list[str]]]:
