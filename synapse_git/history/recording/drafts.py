@@ -141,7 +141,15 @@ def _on_new_head(change: Draft, written: Owned, earlier: Owned, head: Content) -
     was_gits = {owner.how for owner in earlier.owners} == {"git"}
     if was_gits and change.changed and change.cause.kind is not CallKind.TYPES:
         return file_owners.first_write(head, change.new, change.cause.writer).owned
+    if change.changed and _is_committed(change.old, head):
+        # As in `git commit && black .`: the lines are HEAD's now, so their new layout is not their earlier writers'.
+        return file_owners.first_write(head, change.new, change.cause.writer).owned
     return file_owners.rebase(written, head, change.new)
+
+
+def _is_committed(old: Content, head: Content) -> bool:
+    """Does HEAD have exactly this text, with the same mode?"""
+    return old.texts is not None and old.blob == head.blob and git_mode(old.mode) == head.mode
 
 
 def _earlier_base(

@@ -95,3 +95,15 @@ def test_a_line_that_joins_the_turns_text_with_yours_stays_and_is_named(box):
     repo.run("you", "echo old new mine >a.md")
     assert [place.why for place in repo.undo("ana", last=True).left] == ["shared"]
     assert repo.read("a.md") == "old new mine\n"
+
+
+@pytest.mark.parametrize("first_writer", ["you", "ana"])
+def test_formatting_right_after_a_commit_is_undone_whole(box, first_writer):
+    repo = Recorded(box, {"a.py": "top = 1\nend = 2\n"})
+    repo.begin_turn("ana")
+    repo.edit(first_writer, "a.py", "end", "x = f(a,b)\nend")
+    repo.begin_turn("ana")
+    repo.run("ana", r"git commit -qam x && printf 'top = 1\nx = f(a, b)\n\nend = 2\n' >a.py")
+    assert "f(a, b)" in repo.synapse("diff", "ana")
+    repo.undo("ana", last=True)
+    assert repo.status() == []

@@ -55,6 +55,8 @@ class Uncommitted:
 
     def lines(self, replayed: Sequence[Line]) -> list[Line] | None:
         """``replayed`` without the marks of the changes that HEAD has by now. None if that is unknown."""
+        if self._starts_right_after_commit():
+            return list(replayed)
         return self._by_full_replay(replayed) or self._by_recorded_owners(replayed)
 
     def is_all(self, replayed: Sequence[Line], uncommitted: Sequence[Line]) -> bool:
@@ -121,6 +123,19 @@ class Uncommitted:
             if returned and was_committed:
                 return True
         return False
+
+    def _starts_right_after_commit(self) -> bool:
+        """Was the first change made to HEAD's version, before the history saw the file clean?
+
+        Then nothing of the replay is committed. A full replay would give new blank lines to committed turns.
+        """
+        changes = self.changes()
+        if not changes or self._lineage.renames:
+            return False
+        first = changes[0]
+        if first.stored is None or not first.stored.entry.rebased:
+            return False
+        return self._versions.is_same(first.before, self.head)
 
     def _by_full_replay(self, lines: Sequence[Line]) -> list[Line] | None:
         """Among equal lines, only a replay with the earlier turns tells which ones a commit of some turns has had."""
