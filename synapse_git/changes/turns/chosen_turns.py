@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from synapse_git.changes.turns import file_versions, review, undo_reversals
 from synapse_git.changes.turns.file_versions import Change, FileVersions, Version, Write
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
-from synapse_git.history.lines import line_owners, new_head
+from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
 from synapse_git.history.recording.checkout.reading import has_content
@@ -81,7 +81,7 @@ class TurnWork(Work):
     def span_in(self, file: FileWork) -> TurnSpan | None:
         """The file before and after the chosen turns.
 
-        None if somebody else wrote it between their writes, or has overruled those.
+        None if somebody else wrote it between their writes, has overruled those, or owns lines that they brought.
         """
         recorded = self._whole.file(file.path)
         if recorded is None or not stat.S_ISREG(file.mode) or file.is_filtered or file.origin:
@@ -98,9 +98,25 @@ class TurnWork(Work):
         left = own[-1].result
         if left is None or not stat.S_ISREG(left.mode):
             return None
+        if self._brings_others_lines(recorded, found, left):
+            return None
         if left.mode == found.mode or not self.records_modes:
             left = left._replace(mode=file.earlier_mode)
         return TurnSpan(found, left, later)
+
+    def _brings_others_lines(self, recorded: FileWork, found: Blob, left: Blob) -> bool:
+        """Have the turns moved another writer's uncommitted lines here, as by renaming an untracked file?"""
+        is_agents = by(self.agent)
+        own, others = set[bytes](), set[bytes]()
+        for line in recorded.owned.lines or ():
+            if any(map(is_agents, line.added_by)):
+                own.add(line_matching.fingerprint(line.text))
+            elif line.added_by and line_matching.is_significant(line.text):
+                others.add(line_matching.fingerprint(line.text))
+        if not others:
+            return False
+        brought = _fingerprints(left) - _fingerprints(found)
+        return not brought.isdisjoint(others - own)
 
     def _is_overruled(self, recorded: FileWork, entries: Sequence[Stored]) -> bool:
         """Has an undo or another writer taken back or changed the agent's lines? The line owners know what is left."""
@@ -229,6 +245,10 @@ class TurnWork(Work):
             return False
         in_turns = line_owners.with_only(_without_rejected(lines), own.__contains__)
         return in_turns == line_owners.with_only(_without_rejected(recorded), by(self.agent))
+
+
+def _fingerprints(blob: Blob) -> set[bytes]:
+    return set(map(line_matching.fingerprint, line_matching.split(blob.content or b"")))
 
 
 def _not_in_head(file: FileWork, writes: Sequence[Write]) -> list[Write]:

@@ -98,3 +98,13 @@ def test_random_turns_are_committed_oldest_first(box):
     for turn, version in enumerate(versions, 1):
         assert commit(box, turn, "--force").code == 0
         assert repo.git("show", "HEAD:a.py") == BASE + version
+
+
+def test_your_lines_stay_out_when_the_turn_has_renamed_your_new_file(box):
+    repo = Recorded(box, {"other": "other\n"})
+    repo.write("you", "notes.py", "first = 1\nlast = 2\n")
+    repo.begin_turn("ana")
+    repo.edit("ana", "notes.py", "last", "added = 3\nlast")
+    repo.run("ana", "mv notes.py moved.py")
+    repo.synapse("commit", "--of", "ana", "--turn", "1", "-m", "Add")
+    assert repo.git("show", "HEAD:moved.py") == "added = 3\n"
