@@ -71,7 +71,7 @@ def _a_file(day: Day, turn: Turn) -> Act:
 
 
 def _some_lines(day: Day, turn: Turn) -> Act:
-    require(day, "undo", "PATH:")
+    require(day, "undo", "PATH[:LINES]")
     path, lines = _a_written_file(day, turn)
     is_one_piece = "filter=" in day.world.attributes.rule and path.endswith(".txt")
     if is_one_piece or not turn.earlier.get(path) or turn.moved:
