@@ -110,6 +110,24 @@ def test_a_file_that_is_emptied_while_an_edit_waits_for_permission_is_recorded_a
     assert here.losses() == [("you", ["ben"])]
 
 
+def test_an_edit_that_ends_while_a_script_rewrites_its_file_takes_no_lines(here, monkeypatch):
+    here.append("ben", "src/a.py", "from_ben")
+    call = here.begin("ana", "src/a.py")
+    here.sh("echo from_ana >>src/a.py; cp src/a.py ../whole; : >src/a.py")
+    read = reading._read_regular
+
+    def read_before_the_write(found, full):
+        read(found, full)
+        if not found.raw:
+            here.sh("cat ../whole >src/a.py")
+
+    monkeypatch.setattr(reading, "_read_regular", read_before_the_write)
+    monkeypatch.setattr(reading, "_REFILL_S", 60)  # for a busy machine
+    here.end(call)
+    assert here.added("src/a.py") == {"from_ben": ["ben"], "from_ana": ["ana"]}
+    assert not here.losses()
+
+
 def test_a_write_between_the_stat_and_the_read_of_a_file_is_its_writers(here, monkeypatch):
     stat, calls = reading.Reader._stat, []
 

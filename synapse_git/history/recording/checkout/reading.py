@@ -39,6 +39,9 @@ _LOG_NAME = re.compile(r"(^|/)(logs?/.*|output|events\.\w+)$|[._-](log|out|err)(
 _LOG_ABOVE_BYTES = 256 << 10
 _LOG_FROM_STREAK = 3
 _READ_ATTEMPTS = 3
+# Most programs empty a file before they write it. A pass waits this long for the content, in all.
+_REFILL_S = 0.2
+_REFILL_POLL_S = 0.005
 # Room for a file that grows while it is read. A buffer for the largest file would cost more than the read.
 _READ_AHEAD_BYTES = 1 << 16
 
@@ -103,6 +106,7 @@ class Reader:
         self._plain: dict[str, bool] = {"": True}
         self._private: dict[str, tuple[int, ...]] = {}
         self._letter_case = tree.letter_case(head) if tree.ignores_case() else None
+        self._waited_s = 0.0
         self.common_dir = tree.common_dir
 
     def with_other_spellings(self, paths: Collection[str]) -> Collection[str]:
@@ -279,11 +283,19 @@ class Reader:
                 one.raw = os.readlink(os.fsencode(full))
             else:
                 _read_regular(one, full)
+                self._wait_for_refill(one, full)
             one.size = len(one.raw or b"")
         except FileNotFoundError:
             one.mode, one.size, one.stamp = 0, 0, Stamp()
         except OSError:
             one.pending = "refused"
+
+    def _wait_for_refill(self, reading: Reading, full: str) -> None:
+        """Read a file again that a program has just emptied. A call that ends now would get all of its lines."""
+        while self._waited_s < _REFILL_S and _was_just_emptied(reading):
+            time.sleep(_REFILL_POLL_S)
+            self._waited_s += _REFILL_POLL_S
+            _read_regular(reading, full)
 
     def _compare(self, found: list[Reading]) -> None:
         for one in found:
@@ -340,6 +352,14 @@ def _is_still_unsettled(one: Reading) -> bool:
         return False
     recorded = old.stamp, old.base, old.copy.mode, old.ignored
     return recorded == (one.stamp, one.base_key, one.mode, one.ignored) and one.blob == old.copy.blob
+
+
+def _was_just_emptied(reading: Reading) -> bool:
+    if reading.raw or reading.ignored or reading.changed_at < time.time() - _REFILL_S:
+        return False
+    if reading.old:
+        return reading.old.copy.size > 0
+    return reading.base is not None and not has_content(reading.base, b"")
 
 
 def _is_large(one: Reading) -> bool:
