@@ -6,12 +6,13 @@ import os
 import time
 
 from synapse_git.base import files
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import operations
 
 UNUSED_AFTER_S = 3 * 86_400.0
 
 # One of these is written by each checkout, commit, reset, stash or move. The reflog is left out: `git gc` rewrites it.
 _WRITTEN_BY_USE = ("index", "HEAD", "ORIG_HEAD", "COMMIT_EDITMSG", "gitdir")
-_OPERATIONS = frozenset({"rebase-merge", "rebase-apply", "MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD"})
 
 
 def is_unused(git_dir: str) -> bool:
@@ -24,7 +25,10 @@ def is_unused(git_dir: str) -> bool:
     except OSError:
         return False
     is_filled_and_linked = {"index", "gitdir", "commondir"} <= names
-    if not is_filled_and_linked or names & _OPERATIONS:
+    if not is_filled_and_linked:
         return False
     used_at = max(files.written_at(f"{git_dir}/{name}") for name in names.intersection(_WRITTEN_BY_USE))
-    return used_at < time.time() - UNUSED_AFTER_S
+    try:
+        return used_at < time.time() - UNUSED_AFTER_S and not operations.unfinished(git_dir)
+    except CheckoutError:
+        return False

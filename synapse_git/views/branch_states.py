@@ -18,17 +18,18 @@ from synapse_git.landing.model import branches, results, state
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.results import Result
 from synapse_git.landing.tidy import merged
-from synapse_git.repo import bases, checkout, git, refs, unused_worktrees
+from synapse_git.repo import bases, checkout, git, operations, refs, unused_worktrees
 from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainline
 
-_OPERATIONS = {
-    "rebase-merge": "rebasing",
-    "rebase-apply": "rebasing",
-    "MERGE_HEAD": "merging",
-    "CHERRY_PICK_HEAD": "picking",
-    "REVERT_HEAD": "reverting",
+_PROGRESS_WORDS: dict[operations.Command, str] = {
+    "am": "applying patches",
+    "rebase": "rebasing",
+    "merge": "merging",
+    "cherry-pick": "picking",
+    "revert": "reverting",
+    "bisect": "bisecting",
 }
 
 
@@ -91,7 +92,8 @@ def read(common_dir: str) -> dict[str, BranchState]:
     landings = last_landings(first)
     states = {}
     for root, branch in checked_out.items():
-        operation = next((word for marker, word in _OPERATIONS.items() if refs.exists(git_dirs[root], marker)), "")
+        unfinished = operations.unfinished(git_dirs[root])
+        operation = _PROGRESS_WORDS[unfinished.command] if unfinished else ""
         shown = BranchState("" if branch.is_detached else branch.name, branch.commit, operation=operation)
         shown = shown._replace(is_unused=unused_worktrees.is_unused(git_dirs[root]))
         if line_itself := known_bases.mainlines.of_ref(branch.ref):

@@ -9,13 +9,10 @@ from typing import NamedTuple
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import state
-from synapse_git.repo import git, refs
+from synapse_git.repo import git, operations, refs
 from synapse_git.repo.checkout import Checkout
 
 _HEADS = "refs/heads/"
-_MAX_BYTES = 16_384
-# The files in which Git keeps the branch to return to, and what each lacks to be a full ref.
-_RETURN_FILES = {"BISECT_START": _HEADS, "rebase-apply/head-name": "", "rebase-merge/head-name": ""}
 
 
 class Head(NamedTuple):
@@ -30,7 +27,7 @@ def read(here: Checkout, root: str, git_dir: str) -> Head:
     if name := refs.branch(git_dir):
         return Head(_HEADS + name, is_detached=False)
     # An operation records its branch before it detaches HEAD, and deletes the record after it has returned.
-    recorded = _being_merged(here, root) or _being_tested(here, root) or _recorded_by_git(git_dir)
+    recorded = _being_merged(here, root) or _being_tested(here, root) or operations.return_ref(git_dir)
     recorded = recorded or left_by_crash(here, root, git_dir)
     if name := refs.branch(git_dir):
         return Head(_HEADS + name, is_detached=False)
@@ -60,13 +57,6 @@ def _crashed_merges(here: Checkout) -> dict[str, str]:
         if not files.is_locked(state.folder(here)):
             crashed[root] = ref
     return crashed
-
-
-def _recorded_by_git(git_dir: str) -> str:
-    for file, prefix in _RETURN_FILES.items():
-        with suppress(OSError):
-            return prefix + os.fsdecode(files.read(f"{git_dir}/{file}", _MAX_BYTES)).removesuffix("\n")
-    return ""
 
 
 def _being_merged(here: Checkout, root: str) -> str:

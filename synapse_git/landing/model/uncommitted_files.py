@@ -8,24 +8,10 @@ from contextlib import suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.merging import worktree_changes
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import git
 
 _PATHS_PER_CALL = 500
 _STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=all")
-_OPERATIONS = {
-    "rebase-merge": "rebase",
-    "rebase-apply": "rebase",
-    "MERGE_HEAD": "merge",
-    "CHERRY_PICK_HEAD": "cherry-pick",
-    "REVERT_HEAD": "revert",
-    "BISECT_START": "bisect",
-}
-
-
-def operation(root: str) -> str:
-    """The Git command that is unfinished in the worktree, '' if there is none."""
-    git_dir = checkout.at(root)
-    return next((name for mark, name in _OPERATIONS.items() if refs.exists(git_dir, mark)), "")
 
 
 def work(root: str, leftovers: Mapping[str, int]) -> list[str]:

@@ -12,12 +12,12 @@ import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths, texts
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.landing.model import branches, set_aside, uncommitted_files
+from synapse_git.landing.model import branches, set_aside
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.set_aside import Entry
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.tidy import own_files, own_refs
-from synapse_git.repo import checkout, git, refs, unseen_worktrees
+from synapse_git.repo import checkout, git, operations, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
 
 # Untracked caches and submodules need --force.
@@ -129,8 +129,8 @@ def _judge_content(branch: Branch, main_root: str) -> Verdict:
     for path in ("", *submodules):
         place = f"its submodule {repo_paths.show(path)}" if path else "its worktree"
         root = os.path.normpath(f"{branch.root}/{path}")
-        if operation := uncommitted_files.operation(root):
-            return Verdict(branch, f"a {operation} is unfinished in {place}")
+        if operation := operations.unfinished(checkout.at(root)):
+            return Verdict(branch, f"a {operation.noun} is unfinished in {place}")
         found = own_files.find(root, os.path.normpath(f"{main_root}/{path}"))
         if found.work:
             return Verdict(branch, f"{place} has files that exist nowhere else: {_listed(found.work)}")

@@ -8,7 +8,7 @@ from contextlib import closing
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work import earlier_work
-from synapse_git.repo import guard_settings, refs
+from synapse_git.repo import guard_settings, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.checkouts import changed_paths, index_entries
@@ -24,7 +24,6 @@ from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_operation
 
 _MAX_NAMED_FILES = 5
 
@@ -45,7 +44,7 @@ class EarlierWorkCheck:
         if earlier is None or earlier.root != os.path.realpath(here.root):
             return
         env = {"GIT_INDEX_FILE": f"{here.git_dir}/index"} | hook.git_env()
-        staged = changed_paths.staged(env, git_operation.merged_heads(here.git_dir)).paths
+        staged = changed_paths.staged(env, operations.merged_heads(here.git_dir)).paths
         suspects = self._unclaimed(author.name, here, [path for path in staged if path in earlier.changes])
         head, entries = refs.head(here.git_dir), index_entries.read(here.root, suspects, env)
         with closing(GitObjects(here.common_dir)) as objects:

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths
-from synapse_git.repo import git, refs
+from synapse_git.repo import git, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.facts import Correction
@@ -32,10 +32,8 @@ from synapse_hub.guard.shell.model.effects import (
     Unstages,
     Writes,
 )
-from synapse_hub.guard.work.git_operation import in_steps
 
 _OTHERS = tuple(relation for relation in Relation if relation not in (Relation.OWN, Relation.GIT))
-_STOPPED = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD")
 # These leave the files, the index and operations in progress as they are.
 _BESIDE_THE_POINT = (MovesBranch, ForcePushes, Pushes, PrunesWorktrees, Signals, Keeps, Configures, Requires)
 
@@ -65,7 +63,8 @@ def _fails_requirement(scene: Scene, step: Step) -> bool:
     if not here or not all(map(_is_foreseeable, scene.earlier)):
         return False
     if required.state == "operation":
-        return not in_steps(here.git_dir) and not any(refs.exists(here.git_dir, name) for name in _STOPPED)
+        operation = operations.unfinished(here.git_dir)
+        return operation is None or operation.command == "bisect"
     if not scene.files_of(here, *_OTHERS):
         return False  # saves a `git status`
     obstacles = _obstacles(here, required)

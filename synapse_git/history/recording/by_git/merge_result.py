@@ -11,9 +11,8 @@ from synapse_git.base import files
 from synapse_git.history.lines.writers import Cause
 from synapse_git.history.recording.checkout.reading import Reading, has_content
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.repo import refs, uncommitted
+from synapse_git.repo import operations, refs, uncommitted
 
-_STOPPED = ("MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "REBASE_HEAD")
 _MAX_MESSAGE_BYTES = 1 << 20
 
 
@@ -32,7 +31,7 @@ class MergeResult(NamedTuple):
         """Raises: CheckoutError."""
         git_dir = checkout.git_dir
         merged = refs.pseudo_ref(git_dir, "AUTO_MERGE")
-        if merged and any(refs.exists(git_dir, name) for name in _STOPPED):
+        if merged and operations.stops(git_dir):
             return cls(checkout, (merged,), is_stopped=True)
         squashed = _squashed_commit(checkout)
         is_pending = bool(squashed) or refs.exists(git_dir, "MERGE_MSG")

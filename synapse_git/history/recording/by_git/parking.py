@@ -15,7 +15,7 @@ from synapse_git.history.recording.losses.survival import divide
 from synapse_git.history.storage import file_owners, parked_lines
 from synapse_git.history.storage.parked_lines import Parked
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import refs
+from synapse_git.repo import operations
 
 
 def note(store: Store, worktree: int, old_head: str, draft: Draft) -> None:
@@ -69,7 +69,7 @@ def give_back_edited(store: Store, draft: Draft) -> None:
 
 def is_under_way(tree: WorkingTree) -> bool:
     """Is a rebase or merge in progress? Raises: CheckoutError."""
-    return tree.is_rebasing() or refs.exists(tree.git_dir, "MERGE_HEAD")
+    return operations.is_rebasing(tree.git_dir) or bool(operations.merged_heads(tree.git_dir))
 
 
 def _with_originals(lines: Sequence[Line], hunk: Undone, parked_texts: Sequence[bytes]) -> list[Line]:

@@ -12,7 +12,7 @@ from itertools import pairwise
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import refs
+from synapse_git.repo import operations, refs
 
 _MAX_MOVES = 20
 
@@ -29,12 +29,12 @@ class Replays:
     def note(self, drafts: Iterable[Draft]) -> None:
         """Remember the files that a rebase in progress has written."""
         paths = [draft.path for draft in drafts if draft.cause.writer.how == "git"]
-        if paths and self._tree.is_rebasing():
+        if paths and operations.is_rebasing(self._tree.git_dir):
             self._paths.update(paths)
 
     def catch_up(self) -> str:
         """Record those files as committed, and return the commit that the reset has left. '' if there was none."""
-        if not self._paths or self._tree.is_rebasing():
+        if not self._paths or operations.is_rebasing(self._tree.git_dir):
             return ""
         paths, self._paths = self._paths, set()
         tip = self._tip_before_reset()

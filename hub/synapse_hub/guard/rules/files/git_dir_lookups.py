@@ -11,7 +11,7 @@ import psutil
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.base import files, process_table, repo_paths
 from synapse_git.base.processes import START_PRECISION_S
-from synapse_git.repo import checkout, refs, unseen_worktrees
+from synapse_git.repo import checkout, operations, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.unseen_worktrees import Unseen
 from synapse_hub.checkouts import changed_paths
@@ -24,7 +24,6 @@ from synapse_hub.guard.work.named_paths import resolved
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.
 _AGENT_HOOKS = tuple(program.untracked or program.project for program in PROGRAMS.values())
 _VITAL = ("objects", "refs", "reftable", "packed-refs", "logs", "HEAD", "index", "commondir", "gitdir", "synapse")
-_OPERATION_STATE = ("rebase-merge", "rebase-apply", "BISECT_")
 _MAX_READ_BYTES = 1 << 20
 
 
@@ -77,7 +76,7 @@ def agent_hooks(here: Checkout, removed: Sequence[str]) -> Iterator[Fact]:
 def operation(scene: Scene, here: Checkout, *, gives_up: bool = False) -> Iterator[Operation]:
     """The rebase or bisection that is in progress in ``here``, if there is one."""
     if key := rebase_key(here.git_dir):
-        onto = b"".join(_content(f"{here.git_dir}/{name}/onto") for name in _OPERATION_STATE[:2]).decode().strip()
+        onto = operations.rebase_base(here.git_dir)
         kind = "rebase" if onto else "bisection"
         untouched = gives_up and onto == refs.head(here.git_dir) and bool(changed_paths.conflicted(here.root))
         yield Operation(kind, scene.maker(here, "rebase", key), untouched)
@@ -129,7 +128,7 @@ def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *
     elif names[0] == "modules":
         if _has_submodule_in(scene, here, path):
             yield Damage(path, "git dir")
-    elif names[0].startswith(_OPERATION_STATE):
+    elif operations.holds_state(names[0]):
         yield from operation(scene, here)
     elif names[0] == "hooks":
         if len(names) == 1 or checkout.is_ours(path):

@@ -1,0 +1,155 @@
+"""Find the Git operation that is unfinished in a worktree, from the state that Git keeps in its git dir.
+
+With the reftable backend, reading that state runs Git, which can raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import Literal, NamedTuple
+
+from synapse_git.base import files
+from synapse_git.repo import refs
+
+Command = Literal["am", "rebase", "merge", "cherry-pick", "revert", "bisect"]
+
+_REBASE_FOLDERS = ("rebase-merge", "rebase-apply")
+_MERGE_REFS: dict[str, Command] = {"MERGE_HEAD": "merge", "CHERRY_PICK_HEAD": "cherry-pick", "REVERT_HEAD": "revert"}
+# The first match counts: `git am` uses a rebase's folder, and a step of a rebase may pick or merge.
+_MARKERS: dict[str, Command] = {
+    "rebase-apply/applying": "am",
+    "rebase-apply": "rebase",
+    "rebase-merge": "rebase",
+    **_MERGE_REFS,
+}
+_MAX_LINE_BYTES = 16_384
+
+
+class Unfinished(NamedTuple):
+    """A Git command that has begun, and has been neither finished nor aborted.
+
+    ``is_applying``: the files may hold changes that Git has applied and not committed.
+    That is false in a bisection, and between two commits of a series of picks or reverts.
+    """
+
+    command: Command
+    is_applying: bool
+
+    @property
+    def noun(self) -> str:
+        """Its name in a sentence, as in "a rebase is unfinished"."""
+        return "`git am`" if self.command == "am" else self.command
+
+    @property
+    def abort(self) -> str:
+        """The arguments of the Git command that gives it up."""
+        return "bisect reset" if self.command == "bisect" else f"{self.command} --abort"
+
+
+def unfinished(git_dir: str) -> Unfinished | None:
+    """The operation to finish or abort next, if there is one. A bisection comes last, since others can run in it."""
+    for marker, command in _MARKERS.items():
+        if refs.exists(git_dir, marker):
+            return Unfinished(command, is_applying=True)
+    if next_step := _first_line(f"{git_dir}/sequencer/todo"):
+        return Unfinished("revert" if next_step.startswith("revert") else "cherry-pick", is_applying=False)
+    if refs.exists(git_dir, "BISECT_START"):
+        return Unfinished("bisect", is_applying=False)
+    return None
+
+
+def is_applying(git_dir: str) -> bool:
+    """Is there an operation for which `Unfinished.is_applying` holds?"""
+    operation = unfinished(git_dir)
+    return operation is not None and operation.is_applying
+
+
+def is_rebasing(git_dir: str) -> bool:
+    """Is a rebase or `git am` unfinished? This never runs Git."""
+    return any(os.path.isdir(f"{git_dir}/{folder}") for folder in _REBASE_FOLDERS)
+
+
+def is_in_series(git_dir: str) -> bool:
+    """Is a rebase, or another operation that makes several commits, unfinished?"""
+    return is_rebasing(git_dir) or os.path.lexists(f"{git_dir}/sequencer")
+
+
+def open_merges(git_dir: str) -> dict[Command, float]:
+    """Each merge, pick or revert that waits for its commit, with the Unix time at which it stopped."""
+    found = {}
+    for ref, command in _MERGE_REFS.items():
+        if stopped_at := refs.pseudo_ref_written_at(git_dir, ref):
+            found[command] = stopped_at
+    return found
+
+
+def stops(git_dir: str) -> dict[str, float]:
+    """Each pseudo-ref that names a commit at which Git has stopped, with the Unix time of that stop."""
+    found = {}
+    for ref in (*_MERGE_REFS, "REBASE_HEAD"):
+        if stopped_at := refs.pseudo_ref_written_at(git_dir, ref):
+            found[ref] = stopped_at
+    return found
+
+
+def merged_heads(git_dir: str) -> list[str]:
+    """The other parents of a merge that is about to be committed; none if there is no merge."""
+    with suppress(OSError), open(f"{git_dir}/MERGE_HEAD", encoding="ascii") as file:
+        return file.read().split()
+    return []
+
+
+def detached_at(git_dir: str) -> float:
+    """When the unfinished rebase or bisection began, in Unix seconds; 0.0 if there is none."""
+    written_once = ("rebase-merge/onto", "rebase-apply/onto", "BISECT_START")
+    return max(files.written_at(f"{git_dir}/{name}") for name in written_once)
+
+
+def return_ref(git_dir: str) -> str:
+    """The ref of the branch to which a rebase or bisection will return; '' if there is no such operation."""
+    if branch := _first_line(f"{git_dir}/BISECT_START"):
+        return f"refs/heads/{branch}"
+    return _rebase_value(git_dir, "head-name")
+
+
+def rebase_base(git_dir: str) -> str:
+    """The commit onto which the unfinished rebase copies; '' if there is no rebase."""
+    return _rebase_value(git_dir, "onto")
+
+
+def autostashes(git_dir: str) -> list[str]:
+    """The commits in which an unfinished merge or rebase keeps what ``--autostash`` has put aside."""
+    found = (refs.pseudo_ref(git_dir, "MERGE_AUTOSTASH"), _rebase_value(git_dir, "autostash"))
+    return [commit for commit in found if commit]
+
+
+def last_step_at(git_dir: str) -> float:
+    """When a rebase last rewrote its list of steps, in Unix seconds. 0.0 without one, and for ``rebase --apply``."""
+    return files.written_at(f"{git_dir}/rebase-merge")
+
+
+def is_squashing(git_dir: str) -> bool:
+    """Would the current step of a rebase become part of the commit before it?"""
+    with suppress(OSError), open(f"{git_dir}/rebase-merge/done", "rb") as file:
+        step = file.read().strip().rpartition(b"\n")[2]
+        return step.partition(b" ")[0] in (b"squash", b"fixup", b"s", b"f")
+    return False
+
+
+def holds_state(name: str) -> bool:
+    """Does this entry of a git dir hold the state of a rebase or bisection?"""
+    return name.startswith((*_REBASE_FOLDERS, "BISECT_"))
+
+
+def _rebase_value(git_dir: str, name: str) -> str:
+    for folder in _REBASE_FOLDERS:
+        if value := _first_line(f"{git_dir}/{folder}/{name}"):
+            return value
+    return ""
+
+
+def _first_line(path: str) -> str:
+    with suppress(OSError):
+        return os.fsdecode(files.read(path, _MAX_LINE_BYTES).partition(b"\n")[0])
+    return ""
