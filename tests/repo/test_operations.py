@@ -23,7 +23,7 @@ RESOLVE = "echo both >a; git commit -qam both"
         ("git rebase side", "rebasing", "rebase", True),
         ("git rebase --apply side", "rebasing", "rebase", True),
         ("git format-patch --stdout ..side | git am", "am session", "am", True),
-        ("git cherry-pick ..side", "cherry-picking", "cherry-pick", True),
+        ("git cherry-pick side~", "cherry-picking", "cherry-pick", True),
         (f"git cherry-pick ..side; {RESOLVE}", "Cherry-pick currently in progress", "cherry-pick", False),
         ("git revert --no-edit HEAD~", "reverting", "revert", True),
         (f"git revert --no-edit HEAD~ HEAD~2; {RESOLVE}", "Revert currently in progress", "revert", False),
