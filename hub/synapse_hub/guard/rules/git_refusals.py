@@ -20,6 +20,7 @@ from synapse_hub.guard.shell.model.effects import (
     ForcePushes,
     ForgetsMerge,
     Keeps,
+    Merges,
     MovesBranch,
     MovesHead,
     PrunesWorktrees,
@@ -73,8 +74,8 @@ def _fails_requirement(scene: Scene, step: Step) -> bool:
 
 
 def _move_over_agents_file(scene: Scene, step: Step) -> MovesHead | None:
-    """The switch or pull of this step, if it would overwrite a file that another agent has changed."""
-    move = next((effect for effect in step.effects if isinstance(effect, MovesHead)), None)
+    """The switch, pull or merge of this step, if it would overwrite a file that another agent has changed."""
+    move = _head_move(step)
     if not move or not step.words or any(isinstance(effect, Discards) for effect in step.effects):
         return None
     is_plain_switch = move.how in ("switch", "new branch") and move.checks_files and not move.merges
@@ -92,6 +93,17 @@ def _move_over_agents_file(scene: Scene, step: Step) -> MovesHead | None:
     obstacles = _obstacles(here, Requires("clean checkout"))
     in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(brought.split("\0"))
     return move if in_the_way - _cleared(scene, here, obstacles) else None
+
+
+def _head_move(step: Step) -> MovesHead | None:
+    """Find how the step moves HEAD. A merge of one branch counts as a pull."""
+    for effect in step.effects:
+        match effect:
+            case MovesHead():
+                return effect
+            case Merges("merge", (source,)):
+                return MovesHead("pull", source)
+    return None
 
 
 def _is_foreseeable(step: Step) -> bool:

@@ -180,7 +180,7 @@ def _of_problem(problem: Mapping[str, Any]) -> Final:
 def _meets_typed_claim(fact: Fact) -> bool:
     """Would the call change a whole checkout in which an agent has typed a claim?"""
     match fact:
-        case HeadMove(at_work=at_work, only_advances=False) | UsedWorktree(at_work=at_work):
+        case HeadMove(at_work=at_work, spares_agents=False) | UsedWorktree(at_work=at_work):
             return at_work.has_typed_claim
         case Conflict(paths=paths, at_work=at_work):
             return bool(paths) and at_work.has_typed_claim
@@ -302,10 +302,8 @@ def _under(at_work: AtWork) -> Iterator[Harm]:
 
 def _of_head_move(move: HeadMove) -> Iterator[Harm]:
     how, edited = move.effect.how, move.at_work.edited
-    for agent in move.at_work.agents:
-        if move.only_advances and agent.relation is not Relation.STARTER:
-            yield Harm(agent, Verb.BUILD_ON)
-        else:
+    if not move.spares_agents:
+        for agent in move.at_work.agents:
             yield Harm(agent, Verb.CARRY if move.is_carried or how == "rename" else Verb.TAKE)
     if how == "pull":
         edited = tuple(path for path in edited if path in move.incoming)

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
 from synapse_git.base import texts
+from synapse_git.history import sharing
 from synapse_hub.guard.rules.model.facts import (
     CheckedOutBranch,
     Commit,
@@ -23,6 +24,7 @@ from synapse_hub.guard.rules.model.facts import (
     StaleIndex,
     Stash,
     StrayEntries,
+    Update,
 )
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.wording.phrases import Holders
@@ -78,13 +80,56 @@ def split(place: Place, branch: str = "") -> str:
 
 
 def instead_of_moving_head(move: HeadMove) -> list[str]:
-    """A worktree gives an agent another branch or commit. It cannot update, rebase or rename this checkout's."""
+    """Say how to get the branch or the commits without disturbing anybody. With no way, the agent has to wait."""
     how, place, target = move.effect.how, move.place, move.effect.target
+    if move.update and move.at_work.agents and (ways := _instead_of_update(move, move.update)):
+        return ways
     if how == "new branch":
         return [split(place, move.effect.name), *([] if move.in_place else [worktree(place)])]
     if how == "switch" and target not in ("", "-", UNKNOWN_REVISION):
         return [f"Use a worktree of your own:  {_git_in(place)} worktree add ../NAME {texts.shell(target)}"]
-    return [worktree(place)] if how in ("switch", "bisect") else []
+    has_active_agent = any(agent.relation is not Relation.IDLE for agent in move.at_work.agents)
+    cannot_wait = has_active_agent and not move.at_work.being_edited
+    return [worktree(place)] if how in ("switch", "bisect") or cannot_wait else []
+
+
+def _instead_of_update(move: HeadMove, update: Update) -> list[str]:
+    place = move.place
+    if update.conflicts:
+        return [around_conflict(place, update.conflicts, update.landing)]
+    if update.in_the_way:
+        return [land_beneath(place, update.landing)] if update.landing else []
+    if update.is_linear and not update.is_forward:
+        if not update.landing:
+            return []
+        land = f"{_ours(place)} land {texts.shell_operand(update.landing)}"
+        return [f"To update the branch beneath the uncommitted lines:  {_git_in(place)} fetch -q && {land}"]
+
+    options = ["--no-autostash", "--ff-only" if update.is_linear else "--no-edit"]
+    is_pull = move.effect.how == "pull" and move.effect.brings != UNKNOWN_REVISION
+    if update.source == "@{upstream}":
+        command = with_options("pull --no-rebase", options)
+    elif is_pull:
+        command = with_options("pull --no-rebase", [*options, *move.effect.target.split("/", 1)])
+    else:
+        command = with_options("merge", [*options, update.source])
+    return [f"This leaves their files alone:  {_git_in(place)} {command}"]
+
+
+def land_beneath(place: Place, landing: str) -> str:
+    return f"To bring it in beneath the uncommitted lines:  {_ours(place)} land {texts.shell_operand(landing)}"
+
+
+def around_conflict(place: Place, conflicts: Sequence[str], landing: str) -> str:
+    """Say how to merge without a conflict in this checkout. ``landing``: the source as `land` takes it, or ''."""
+    if landing and all(map(sharing.is_changelog, conflicts)):
+        return f"This keeps the new entries of both sides:  {_ours(place)} land {texts.shell_operand(landing)}"
+    return f"{worktree(place)}\nResolve it there, then bring it here:  git merge --ff-only BRANCH"
+
+
+def earlier_version(place: Place, commit: str, paths: Sequence[str]) -> str:
+    """The command follows a single space, since it is for the holder of these files."""
+    return f"The holder can get the earlier version back with: {_git(place, f'restore --source={commit[:12]}', paths)}"
 
 
 def corrected(correction: Correction) -> str:
@@ -175,16 +220,24 @@ def spare_others(command: str, loss: Loss, hurt: Collection[str], *, has_other_w
     elif command == "git pull" and not any(one.is_live for file in loss.files for one in file.owners):
         return [f"To pull and leave it where it is:  {_git_in(place)} pull --ff-only --no-rebase --no-autostash"]
     elif command in ("git pull", "git rebase", "git merge"):
-        return []  # nothing else updates this checkout's branch
+        return []  # `instead_of_moving_head` has the way
     elif (mixed := _mixed(loss, hurt)) and isinstance(effect, Discards):
         return [_for_own_lines(place, effect, sorted([*own, *mixed]))]
     elif mixed and isinstance(effect, Writes):
         return ["You may change your own and the committed lines in place, with an edit tool or sed -i."]
     elif own and (way := _for_files(command, loss, own)):
         return [f"Only your own files:  {way}"]
+    return _without_own_work(command, loss, hurt, has_other_way=has_other_way)
+
+
+def _without_own_work(command: str, loss: Loss, hurt: Collection[str], *, has_other_way: bool) -> list[str]:
+    """The ways for a command that cannot be limited to the agent's own changes."""
+    place = loss.place
     if all(file.ignored for file in loss.files if file.path in hurt):
         return [f"Git ignores it, so no commit has a copy. To see what is there:  ls -l -- {_files_in(place, [*hurt])}"]
     ways = [] if has_other_way else [f"To see whose changes they are:  {_ours(place)} diff --stat"]
+    if command == "git stash" and any(owner.is_live for file in loss.files for owner in file.owners):
+        ways = [_test_clean(place)]
     if all(_may_stash(file) for file in loss.files):
         ways.insert(0, f"To set it aside, which needs no yes:  {_git_in(place)} stash -u")
     return ways
@@ -200,11 +253,15 @@ def _may_stash(file: File) -> bool:
 
 def _for_own_lines(place: Place, effect: Discards, paths: Sequence[str]) -> str:
     if effect.source == "stash":
-        return f"To test without anybody's changes:  {_ours(place)} alone --clean -- COMMAND"
+        return _test_clean(place)
     undo = f"{_ours(place)} undo {texts.shell_operand(place.agent)} -- {_our_pathspecs(paths)}"
     if effect.source == "index":
         return f"Only your own lines, staged or not:  {undo}"
     return f"Only your own lines:  {undo}"
+
+
+def _test_clean(place: Place) -> str:
+    return f"To test without anybody's changes:  {_ours(place)} alone --clean -- COMMAND"
 
 
 def _mixed(loss: Loss, hurt: Collection[str]) -> list[str]:

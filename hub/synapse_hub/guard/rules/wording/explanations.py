@@ -4,15 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from synapse_git.agents import background_waits
 from synapse_git.agents.ended_holders import takeover
+from synapse_git.agents.printed_waits import PrintedWait
 from synapse_git.agents.rights import Relation, Verdict
 from synapse_hub.guard.denial import Explanation
-from synapse_hub.guard.rules.model.facts import ChangedLines, Claimed, GitChange, Loss, NamedWork
+from synapse_hub.guard.rules.model.facts import ChangedLines, Claimed, GitChange, HeadMove, Loss, NamedWork
 from synapse_hub.guard.rules.model.owners import Owner
 from synapse_hub.guard.rules.verdicts.decision import Decision, Ruling
 from synapse_hub.guard.rules.verdicts.objections import Final
 from synapse_hub.guard.rules.wording import advice, git_changes, holder_advice, phrases, reasons
 from synapse_hub.guard.rules.wording.holder_advice import SCOPE_CONFLICT, Reader
+
+# A wait ends with the turns of these files' writers, so it need not name every file.
+_MAX_AWAITED_FILES = 10
 
 
 def explain(decision: Decision, reader: Reader) -> Explanation:
@@ -44,7 +49,17 @@ def _of_ruling(ruling: Ruling, reader: Reader) -> Explanation:
     correction = objection.finding.correction
     if correction and ruling.why is Final.NEEDS_CORRECTION:
         return part._replace(ways=(advice.corrected(correction),))
+    if isinstance(objection.fact, HeadMove) and objection.fact.at_work.being_edited and not part.ways:
+        return part._replace(ways=(_wait_for_writers(objection.fact, reader),))
     return part
+
+
+def _wait_for_writers(move: HeadMove, reader: Reader) -> str:
+    """Say how to wait until the working agents have committed, or ended their turns."""
+    wait = PrintedWait(move.place.root, move.at_work.being_edited[:_MAX_AWAITED_FILES])
+    if reader.is_woken:
+        return background_waits.advice(wait.command)
+    return f"Do your other work first, or wait:  synapse-git check --wait 100s {wait.operands}"
 
 
 def _holder_ways(decision: Decision, reader: Reader) -> Sequence[str]:

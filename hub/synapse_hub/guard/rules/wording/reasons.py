@@ -90,7 +90,8 @@ def of(objection: Objection, reader: Reader) -> Explanation:  # noqa: C901 - one
             return _dropped_commits(command, fact, harms)
         case Operation(kind, owner):
             who = texts.said(owner.name or owner.ended) or "the user"
-            return Explanation(f"{command} would disturb the {kind} that {who} is in the middle of.")
+            elsewhere = (advice.worktree(fact.place),) if owner.is_live else ()
+            return Explanation(f"{command} would disturb the {kind} that {who} is in the middle of.", elsewhere)
         case UsedWorktree(place):
             users = phrases.with_verb(_agents(harms), "is", "are")
             return Explanation(f"{users} using the worktree {place.root}, which {command} would take away.")
@@ -257,6 +258,10 @@ def _head_move(command: str, move: HeadMove, harms: Sequence[Harm]) -> Explanati
     if agents:
         workers = phrases.with_verb(agents, "has", "have")
         reason = f"{workers} unfinished work in {move.place.root}. {command} would {_HEAD_MOVES[how]} under them."
+        if move.update and move.update.in_the_way:
+            reason += f" The uncommitted changes in {phrases.paths(move.update.in_the_way)} are in its way."
+        if move.update and move.update.conflicts:
+            reason += f" The commits conflict in {phrases.paths(move.update.conflicts)}."
         return Explanation(reason, ways)
     edits = phrases.persons_edits([harm.item for harm in harms])
     if not move.place.is_current:
@@ -273,8 +278,7 @@ def _conflict(command: str, conflict: Conflict, harms: Sequence[Harm]) -> Explan
         f"{command} would stop at a conflict in {phrases.paths(conflict.paths, 3)}, and nobody could commit here until "
         f"it is resolved, while {_at_work(harms)} here."
     )
-    then = "Resolve it there, then bring it here:  git merge --ff-only BRANCH"
-    return Explanation(reason, (f"{advice.worktree(conflict.place)}\n{then}",))
+    return Explanation(reason, (advice.around_conflict(conflict.place, conflict.paths, conflict.landing),))
 
 
 def _rewind(command: str, rewind: Rewind, harms: Sequence[Harm]) -> Explanation:

@@ -413,19 +413,27 @@ def _pull(words: GitWords) -> Effects:
     if words.has("dry-run"):
         return
     source = f"{words.revision(0)}/{words.revision(1)}" if words.revision(1) else "@{upstream}"
-    is_plain = len(words.operands) in (0, 2) and words.value("rebase") not in ("i", "interactive")
+    is_plain = len(words.operands) <= 2 and words.value("rebase") not in ("i", "interactive")
     stash = _until_commit(words, _stash_around(words, source, is_plain=is_plain))
     if not words.has("autostash", "no-autostash"):
         yield IfConfigured("pull.autostash", stash)
-    if words.has("r", "rebase") and words.value("rebase") not in ("false", "no", "off", "0"):
-        yield from _autostash(words, "rebase.autostash", stash)
-        if not words.has("no-rebase"):
-            yield Requires("clean checkout")
-    else:
-        yield from _autostash(words, "merge.autostash", stash)
-        if not words.has("autostash", "no-autostash", "no-rebase", "rebase", "ff-only"):
+    rebases = _pull_rebases(words)
+    yield from _autostash(words, "rebase.autostash" if rebases else "merge.autostash", stash)
+    if rebases:
+        yield Requires("clean checkout")
+    elif rebases is None:
+        if not words.has("autostash", "no-autostash"):
             yield IfConfigured("pull.rebase", IfConfigured("rebase.autostash", stash))
-    yield MovesHead("pull", source, brings=stash.reapplied_after)
+        yield IfConfigured("pull.rebase", Requires("clean checkout"))
+    yield MovesHead("pull", source, brings=stash.reapplied_after, may_conflict=not words.has("ff-only"))
+
+
+def _pull_rebases(words: GitWords) -> bool | None:
+    """Do the options ask for a rebase? The last one counts. None leaves it to the settings."""
+    for option, value in reversed(words.given):
+        if option in ("r", "rebase", "no-rebase"):
+            return option != "no-rebase" and value not in ("false", "no", "off", "0")
+    return None
 
 
 def _merge(words: GitWords) -> Effects:

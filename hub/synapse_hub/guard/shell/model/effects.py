@@ -132,6 +132,7 @@ class MovesHead:
     ``brings``: for a pull or a rebase, the revision whose plain merge gives the same files.
     ``start``: the commit that a rebase, or a switch without a ``target``, checks out.
     ``replays``: for a rebase that names its branch, the upstream and that branch.
+    ``may_conflict``: False for a pull that only fast-forwards.
     """
 
     how: Literal["switch", "new branch", "rename", "pull", "rebase", "bisect"]
@@ -142,6 +143,7 @@ class MovesHead:
     brings: str = field(default=UNKNOWN_REVISION, compare=False)
     start: str = field(default=UNKNOWN_REVISION, compare=False)
     replays: tuple[str, str] | None = field(default=None, compare=False)
+    may_conflict: bool = field(default=True, compare=False)
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,130 @@
+"""Report what a pull has done to other agents that the last fetch did not show."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.agents import rights
+from synapse_git.base import files, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.rules.branches import pull_lookups
+from synapse_hub.guard.rules.model.facts import Finding, HeadMove
+from synapse_hub.guard.rules.model.owners import OWN
+from synapse_hub.guard.rules.model.scene import Guard, Scene
+from synapse_hub.guard.rules.wording import advice, phrases
+from synapse_hub.guard.work.git_operation import open_merges
+
+
+class WatchedPull(NamedTuple):
+    """A checkout before a pull of ``source``. ``written_at``: the mtime of each file with other agents' lines."""
+
+    here: Checkout
+    move: HeadMove
+    source: str
+    head: str
+    written_at: dict[str, float]
+
+
+def watch(scene: Scene, findings: Iterable[Finding]) -> list[WatchedPull]:
+    """Note the state before each pull or merge that passes beside other agents. Raises: CheckoutError."""
+    watched = []
+    for finding in findings:
+        move = finding.fact
+        if not isinstance(move, HeadMove) or not move.spares_agents or not move.at_work.agents:
+            continue
+        if move.update and (here := scene.checkout(move.place.root)):
+            written_at = {path: files.written_at(f"{here.root}/{path}") for path in scene.files_of(here, *rights.LIVE)}
+            watched.append(WatchedPull(here, move, move.update.source, refs.head(here.git_dir), written_at))
+    return watched
+
+
+def report(guard: Guard, run: HookRun, pull: WatchedPull) -> None:
+    """Tell the agents concerned if the pull has changed a claimed file, or failed over uncommitted lines."""
+    if not os.path.isdir(pull.here.git_dir) or open_merges(pull.here.git_dir):
+        return
+    with suppress(CheckoutError):  # the next call reports a broken history
+        scene = guard.scene(run.author, pull.here)
+        _report_claimed(scene, pull)
+        _report_failure(scene, pull)
+
+
+def tell_of_open_merge(guard: Guard, run: HookRun, here: Checkout) -> None:
+    """Say once that an agent's merge or pick keeps other agents from committing. Raises: CheckoutError.
+
+    Each hook looks afresh, so nobody hears of a merge that is over.
+    """
+    notices = guard.sessions.notices
+    for merge, verb in open_merges(here.git_dir).items():
+        key = f"open merge {merge}"
+        if notices.has_told(run.agent, key):
+            continue
+        scene = guard.scene(run.author, here)
+        maker = scene.maker(here, "rebase", merge)
+        others = scene.at_work(here).agents if maker == OWN else ()
+        if not others and not maker.is_live:
+            continue
+        state = "is unfinished"
+        if conflicts := changed_paths.conflicted(here.root):
+            state = f"has stopped at a conflict in {phrases.paths(sorted(conflicts))}"
+        if others:
+            text = (
+                f"Your {verb} {state}, and {phrases.names(others)} cannot commit until it ends. "
+                f"Finish it now, and stage only its own files. Or take it back:  git {verb} --abort"
+            )
+        else:
+            text = (
+                f"A {verb} of {texts.said(maker.name)} {state}. You can go on editing other files, but do not stage "
+                f"or commit until that agent has finished it, or taken it back with `git {verb} --abort`."
+            )
+        notices.say(run.agent, f"synapse-git: {text}", [key])
+
+
+def _report_claimed(scene: Scene, pull: WatchedPull) -> None:
+    """Tell the puller of claimed files that have changed. The journal tells their holders of every such move."""
+    here, at_work = pull.here, pull.move.at_work
+    if not at_work.has_typed_claim or not pull.head:
+        return
+    changed = pull_lookups.changed_files(here, pull.head, "HEAD")
+    if claimed := pull_lookups.claimed_files(scene, here, at_work, changed):
+        holders = {claim.owner for path in claimed for claim in scene.claims.lines.claims_on(here, path)}
+        names = phrases.names(agent for agent in at_work.agents if agent.name in holders)
+        text = f"synapse-git: The new commits have changed {phrases.paths(claimed)}, claimed by {names}, who is told."
+        way = advice.earlier_version(pull.move.place, pull.head, claimed)
+        scene.sessions.notices.add(scene.agent, f"{text} {way}")
+
+
+def _report_failure(scene: Scene, pull: WatchedPull) -> None:
+    """Git tells the puller to commit or stash others' lines. Give it a way that works instead."""
+    here, notices = pull.here, scene.sessions.notices
+    unfinished = scene.unfinished(here)
+    in_the_way = sorted(pull_lookups.incoming_files(here, pull.source).intersection(unfinished))
+    if not in_the_way:
+        return
+    rewritten: dict[str, list[str]] = {}
+    for path, written_at in pull.written_at.items():
+        if path in unfinished and files.written_at(f"{here.root}/{path}") != written_at:
+            for owner in scene.owners(unfinished[path].ownership.owners, here):
+                if owner.is_live:
+                    rewritten.setdefault(owner.name, []).append(path)
+
+    text = f"synapse-git: Git cannot merge into {phrases.paths(in_the_way)} while there are uncommitted lines."
+    for holder, paths in rewritten.items():
+        shown = phrases.paths(paths)
+        text += f" It may have rewritten {shown} of {texts.said(holder)} as it gave up."
+        notices.add(
+            scene.sessions.listener(holder),
+            f"synapse-git: A merge of {texts.said(scene.agent)} has failed, and Git may have reset and rewritten "
+            f"{shown}. Read that again before you edit. If lines are missing:  synapse-git recover",
+        )
+    if landing := pull_lookups.landing_name(here, pull.source):
+        way = advice.land_beneath(pull.move.place, landing)
+    else:
+        way = advice.worktree(pull.move.place)
+    notices.add(scene.agent, f"{text} Do not stash. {way}")

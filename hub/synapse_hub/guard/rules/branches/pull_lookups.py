@@ -1,0 +1,207 @@
+"""Does a pull, merge or rebase harm the agents at work in the checkout, and how else can its commits come in?
+
+A remote's commits are known as of the last fetch. `calls.notices.pull_reports` reports what that has hidden.
+Functions may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+
+from synapse_git.agents import rights
+from synapse_git.agents.rights import Relation
+from synapse_git.repo import git, mainlines, refs, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import merge_conflicts
+from synapse_hub.guard.rules.branches import rev_lists
+from synapse_hub.guard.rules.commands import own_commands, resolve
+from synapse_hub.guard.rules.model.facts import AtWork, Conflict, Fact, HeadMove, Update
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.effects import (
+    UNKNOWN_REVISION,
+    Commits,
+    Discards,
+    Merges,
+    MovesHead,
+    Requires,
+    Rewinds,
+)
+
+# Agents that may write a file at any moment.
+_ACTIVE = (Relation.WAITING, Relation.STARTER, Relation.WORKING)
+
+
+def of_pull(scene: Scene, here: Checkout, move: HeadMove, cleared: Collection[str]) -> Iterator[Fact]:
+    """Judge a pull that merges or fast-forwards as that merge, and any other as a move of HEAD.
+
+    ``cleared``: the files that the command line has committed or stashed by now.
+    """
+    pull, at_work = move.effect, move.at_work
+    source = pull.target.removeprefix("./")
+    if not any(at_work) or not git.commit_id(here.root, source):
+        yield move
+        return
+    move = replace(move, incoming=incoming_files(here, source))
+    if _has_switched(scene, here):
+        yield move
+        return
+    rebases = Requires("clean checkout") in scene.current.effects
+    is_merge = pull.brings != UNKNOWN_REVISION and not rebases and not _stashes(scene, here, cleared)
+    if not at_work.agents and not is_merge:
+        yield move
+        return
+
+    update = _update(scene, here, source, move.incoming, cleared)
+    only_advances = pull.brings != UNKNOWN_REVISION and _only_advances(scene, here, update, cleared)
+    if update.in_the_way or not (is_merge or only_advances):
+        yield replace(move, update=update)
+        return
+    scene.touch(here, claimed_files(scene, here, at_work, move.incoming))
+    yield replace(move, update=update, spares_agents=True)
+    if pull.may_conflict and update.conflicts:
+        yield Conflict(move.place, update.conflicts, at_work, update.landing)
+
+
+def of_merge(scene: Scene, here: Checkout, merge: Merges, at_work: AtWork, cleared: Collection[str]) -> Iterator[Fact]:
+    """Judge a merge like a pull if it would take other agents' lines out of their files for a moment."""
+    source = merge.revisions[0]
+    if merge.verb != "merge" or not at_work.agents or _has_switched(scene, here):
+        return
+    if not git.commit_id(here.root, source):
+        return
+    incoming = incoming_files(here, source)
+    update = _update(scene, here, source, incoming, cleared)
+    stashes = _stashes(scene, here, cleared)
+    if any(agent.relation in _ACTIVE for agent in at_work.agents):
+        is_harmful = bool(update.in_the_way) or (stashes and _has_tracked_work(scene, here, *_ACTIVE))
+    else:
+        # An idle agent does not notice that moment, and nobody should be asked about a merge that must fail.
+        is_harmful = bool(update.in_the_way) and scene.git_refuses
+    move = HeadMove(MovesHead("pull", source), scene.place(here), at_work._replace(edited=()), incoming=incoming)
+    yield replace(move, update=update, spares_agents=not is_harmful)
+
+
+def of_rebase(scene: Scene, here: Checkout, move: HeadMove, cleared: Collection[str]) -> HeadMove:
+    """Add the other ways to a rebase onto the branch's upstream, which is the second half of a pull."""
+    source = move.effect.brings
+    if not move.at_work.agents or _has_switched(scene, here) or not _as_upstream(here, source):
+        return move
+    return replace(move, update=_update(scene, here, source, incoming_files(here, source), cleared))
+
+
+def incoming_files(here: Checkout, source: str) -> frozenset[str]:
+    """List the files that a merge of ``source`` changes."""
+    return changed_files(here, f"HEAD...{source}")
+
+
+def changed_files(here: Checkout, *compared: str) -> frozenset[str]:
+    """List the files of a ``git diff``. An unknown or unrelated commit gives none."""
+    options = ("--name-only", "-z", "--no-renames", "--no-relative")
+    return frozenset(git.output(here.root, "diff", *options, *compared, "--", ok=(0, 128)).split("\0")[:-1])
+
+
+def claimed_files(scene: Scene, here: Checkout, at_work: AtWork, paths: Collection[str]) -> list[str]:
+    """Select the files that the agents at work here hold. A claim from another checkout does not stop a pull."""
+    names = {agent.name for agent in at_work.agents}
+    claimed = []
+    for path in sorted(paths) if at_work.has_typed_claim else ():
+        if any(claim.owner in names for claim in scene.claims.lines.claims_on(here, path)):
+            claimed.append(path)
+    return claimed
+
+
+def landing_name(here: Checkout, source: str) -> str:
+    """Name ``source`` as `land` takes it to bring it into the current branch; '' if `land` cannot."""
+    if upstream := _as_upstream(here, source):
+        return upstream
+    is_on_main = refs.branch(here.git_dir) == mainlines.read(here.common_dir).local_main
+    if not is_on_main or remotes.uses_pull_requests(here.settings):
+        return ""
+    name = _full_name(here, source)
+    return name.removeprefix("refs/heads/") if name.startswith("refs/heads/") else ""
+
+
+def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str], cleared: Collection[str]) -> Update:
+    is_forward = not _has_committed(scene, here) and not _has_local_commits(here, source)
+    has_staged_work = False
+    in_the_way = incoming.intersection(scene.files_of(here, Relation.DOUBTFUL, *rights.LIVE))
+    conflicts: tuple[str, ...] = ()
+    if incoming and not is_forward:
+        conflicts = merge_conflicts.predict(here.root, "merge", [source])
+        if _has_tracked_work(scene, here, *_ACTIVE):
+            # Whoever's file makes a true merge fail, Git then resets all files and applies a stash of its own.
+            uncommitted = _still_uncommitted(scene, here) - set(cleared)
+            staged = changed_files(here, "--cached") & uncommitted
+            in_the_way |= staged | (incoming & uncommitted)
+            has_staged_work = not staged.isdisjoint(incoming)
+
+    rebases = resolve.pulls_by_rebase(here.root, {})
+    only_forward = resolve.setting(here.root, "pull.ff") == "only"
+    cannot_land = has_staged_work or (only_forward and not rebases and not is_forward)
+    return Update(
+        source=source,
+        in_the_way=tuple(sorted(in_the_way)),
+        conflicts=conflicts,
+        landing="" if cannot_land else landing_name(here, source),
+        is_forward=is_forward,
+        is_linear=rebases or only_forward,
+    )
+
+
+def _only_advances(scene: Scene, here: Checkout, update: Update, cleared: Collection[str]) -> bool:
+    """Is a pull a plain fast-forward, despite its ``--rebase`` or its autostash?"""
+    if not update.is_forward:
+        return False
+    if _stashes(scene, here, cleared):
+        return not scene.files_of(here, *_ACTIVE)  # the stash is judged by itself
+    return not _has_tracked_work(scene, here, *rights.LIVE)  # or else Git refuses to rebase
+
+
+def _stashes(scene: Scene, here: Checkout, cleared: Collection[str]) -> bool:
+    """Has the step an autostash, or does it rely on a stash of active agents' files?"""
+    if any(isinstance(effect, Discards) for effect in scene.current.effects):
+        return True
+    has_stashed = any(step.name == "git stash" for step in scene.earlier)
+    return has_stashed and not set(cleared).isdisjoint(scene.files_of(here, *_ACTIVE))
+
+
+def _still_uncommitted(scene: Scene, here: Checkout) -> set[str]:
+    """List the uncommitted files, without those that an earlier step may have committed or restored."""
+    if any(step.effects for step in scene.earlier):
+        return set(scene.files_of(here, Relation.PERSONS, *rights.LIVE))
+    return set(scene.unfinished(here))
+
+
+def _has_tracked_work(scene: Scene, here: Checkout, *relations: Relation) -> bool:
+    return any(scene.unfinished(here)[path].base for path in scene.files_of(here, *relations))
+
+
+def _has_local_commits(here: Checkout, source: str) -> bool:
+    return bool(refs.head(here.git_dir)) and bool(rev_lists.commits(here, "--max-count=1", "HEAD", "--not", source))
+
+
+def _has_committed(scene: Scene, here: Checkout) -> bool:
+    """May the command line have made a commit before this step?"""
+    if any(step.name == own_commands.COMMIT for step in scene.earlier):
+        return True
+    return any(isinstance(effect, Commits | Merges | Rewinds) for _, effect in scene.earlier_effects(here))
+
+
+def _has_switched(scene: Scene, here: Checkout) -> bool:
+    """Does the step run on another branch than the present one?"""
+    moves = [effect for _, effect in scene.earlier_effects(here) if isinstance(effect, MovesHead)]
+    return any(move.how in ("switch", "new branch") and move.target != refs.branch(here.git_dir) for move in moves)
+
+
+def _as_upstream(here: Checkout, source: str) -> str:
+    """Such as ``origin/main``, if ``source`` means the current branch's upstream; else ''."""
+    upstream = _full_name(here, "@{upstream}")
+    if not upstream.startswith("refs/remotes/") or _full_name(here, source) != upstream:
+        return ""
+    return upstream.removeprefix("refs/remotes/")
+
+
+def _full_name(here: Checkout, revision: str) -> str:
+    asked = ("rev-parse", "--verify", "--quiet", "--symbolic-full-name", "--end-of-options", revision)
+    return git.output(here.root, *asked, ok=(0, 1, 128))

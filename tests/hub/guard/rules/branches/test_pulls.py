@@ -1,0 +1,111 @@
+"""A pull passes beside a working agent unless it harms that agent, and a refusal prints a way that works."""
+
+import re
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+MERGING_PULL = "git pull --no-rebase --no-edit"
+
+
+@pytest.fixture
+def agents(box, repo):
+    """A puller with one unpushed commit, and a working agent with an uncommitted line in `text`."""
+    box.write("text", "".join(f"line {number}\n" for number in range(1, 41)))
+    box.done("sh", "-ec", "git add .; git commit -qm text; git clone -q --bare . ../origin.git")
+    box.done("sh", "-ec", "git remote add origin ../origin.git; git push -qu origin main")
+    box.done("git", "clone", "-q", "../origin.git", "../colleague")
+    puller, writer = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    puller.event("UserPromptSubmit", prompt="push the fix")
+    puller.run("echo fix >>src/a.py && git commit -qam fix")
+    writer.event("UserPromptSubmit", prompt="edit the text")
+    writer.edit("text", "line 10\n", "ten\n")
+    puller.heard_by_next_call()
+    writer.heard()
+    return puller, writer
+
+
+def colleague_changes(box, path, *, fetched=True):
+    box.done("sh", "-ec", f"cd ../colleague; git pull -q; echo more >>{path}; git commit -qam more; git push -q")
+    if fetched:
+        box.done("git", "fetch", "-q")
+
+
+def way_in(text, start):
+    return re.search(f"  ({start}.*)", text)[1]
+
+
+def test_only_pulls_that_leave_the_working_agent_alone_pass(box, agents):
+    puller, writer = agents
+    colleague_changes(box, "src/b.py")
+    for options in ("", "origin", "origin main", "--ff-only", "--rebase --no-rebase", "--rebase=false"):
+        assert puller.dry_run(f"git pull {options}").decision == "allow", options
+    for command in (
+        "git pull --no-rebase --rebase",
+        "git pull --no-commit",
+        "git -c branch.main.rebase=true pull",
+        "git merge --autostash origin/main",
+        "git rebase origin/main",
+        "git stash && git pull && git stash pop",
+    ):
+        way = way_in(puller.dry_run(command).refusal, "git (pull|merge)")
+        assert puller.dry_run(way).decision == "allow", command
+
+    writer.run("git add text")
+    assert "text are in its way" in puller.dry_run(MERGING_PULL).refusal
+    writer.run("git reset -q && synapse-git claim -t b src/b.py")
+    assert "src/b.py" in puller.dry_run(MERGING_PULL).refusal
+    writer.run("synapse-git release -t b && synapse-git claim docs")
+    written = (box.cwd / "text").stat().st_mtime_ns
+    puller.run(way_in(puller.dry_run("git pull --rebase origin main").refusal, "git pull") + " && git push -q")
+    assert (box.cwd / "text").stat().st_mtime_ns == written
+
+
+def test_no_merge_is_advised_for_a_linear_history_or_at_a_conflict(box, agents):
+    puller, _ = agents
+    colleague_changes(box, "src/b.py")
+    for key, value, way in (("pull.rebase", "true", "land origin/main"), ("pull.ff", "only", "check --wait")):
+        box.done("git", "config", key, value)
+        refusal = puller.dry_run("git pull --rebase").refusal
+        assert way in refusal and "--no-rebase" not in refusal
+        box.done("git", "config", "--unset", key)
+    colleague_changes(box, "src/a.py")
+    for command in (MERGING_PULL, "git pull --rebase"):
+        assert "git worktree add" in puller.dry_run(command).refusal
+
+
+def test_a_pull_that_fails_over_a_working_agents_file_leads_to_land(box, agents):
+    puller, writer = agents
+    colleague_changes(box, "text", fetched=False)
+    written = (box.cwd / "text").stat().st_mtime_ns
+    way = way_in(puller.run(MERGING_PULL, check=False).told, "synapse-git land")
+    was_rewritten = (box.cwd / "text").stat().st_mtime_ns != written  # that depends on the version of Git
+    assert ("rewritten text" in writer.heard_by_next_call()) == was_rewritten
+    assert way == "synapse-git land origin/main"
+    for command in (MERGING_PULL, "git merge origin/main", "git pull --rebase --autostash"):
+        assert way in puller.dry_run(command).refusal
+
+
+def test_both_hear_of_an_unforeseen_conflict_while_it_lasts(box, agents):
+    puller, writer = agents
+    late = SimulatedAgent.started(box)
+    colleague_changes(box, "src/a.py", fetched=False)
+    told = puller.run(MERGING_PULL, check=False).told
+    assert "conflict in src/a.py" in writer.heard_by_next_call()
+    assert writer.heard_by_next_call() == ""
+    puller.run(way_in(told, "git merge --abort"))
+    assert "has stopped at" not in late.heard_by_next_call()
+    assert "ten\n" in (box.cwd / "text").read_text()
+
+
+def test_both_hear_of_an_unforeseen_change_of_a_claimed_file(box, agents):
+    puller, writer = agents
+    puller.run("git push -q")
+    writer.run("synapse-git claim src/b.py")
+    colleague_changes(box, "src/b.py", fetched=False)
+    told = puller.run("git pull --ff-only").told
+    assert f"src/b.py, claimed by {writer.name}" in told
+    assert "src/b.py" in writer.heard_by_next_call()
+    writer.run(re.search("git restore.*", told)[0])
+    assert "more" not in (box.cwd / "src/b.py").read_text()
