@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.agents.known_actors import Activity, KnownActors
 
 
 class AgentState(NamedTuple):
@@ -14,6 +15,7 @@ class AgentState(NamedTuple):
 
     ``task``: as it is shown. ``first_prompt``: the start of it. ``question``: what its program waits with.
     ``is_hidden``: it is idle and has never called a tool, like the chats in which editors make up titles.
+    ``activity``: what advice must go by. An agent that waits has the ``state`` idle, and views add its waits.
     """
 
     task: str = ""
@@ -21,6 +23,12 @@ class AgentState(NamedTuple):
     first_prompt: str = ""
     question: agent_tasks.Question | None = None
     is_hidden: bool = False
+    activity: Activity | None = None
+
+    @property
+    def is_idle_or_ended(self) -> bool:
+        """Would a wait for this agent be in vain?"""
+        return self.state == "ended" or self.activity is Activity.IDLE
 
 
 @dataclass(frozen=True)
@@ -34,16 +42,25 @@ class AgentStates:
         return self.known.get(name.partition(agent_names.SUBAGENT)[0], AgentState())
 
 
-def read(env: Mapping[str, str]) -> AgentStates:
-    """Raises: HubUnreachable, if the sessions are stored in a newer format."""
+def read(env: Mapping[str, str], actors: KnownActors | None = None) -> AgentStates:
+    """Take a snapshot. Without the hub's ``actors``, waits and subagents are unknown.
+
+    Raises: HubUnreachable, if the sessions are stored in a newer format.
+    """
+    actors = actors or KnownActors(env)
     known = {}
     for session in agent_names.sessions(env):
         found = agent_tasks.of(env, session.name)
         if session.is_over():
             known[session.name] = AgentState(found.shown, "ended", found.task) if found else AgentState(state="ended")
         elif found:
-            is_hidden = found.only_talked and not found.working and not found.failed
+            activity = actors.activity(session.name)
             known[session.name] = AgentState(
-                found.shown, "working" if found.working else "idle", found.task, found.question, is_hidden
+                found.shown,
+                "working" if actors.is_at_work(session.name) else "idle",
+                found.task,
+                found.question,
+                is_hidden=found.only_talked and activity is Activity.IDLE and not found.failed,
+                activity=activity,
             )
     return AgentStates(known)

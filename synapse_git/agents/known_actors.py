@@ -31,11 +31,11 @@ class Activity(Enum):
     """What an open session or subagent is doing."""
 
     # It is in a turn, or no hook tells of its turns.
-    WORKING = auto()
+    WORKING = "working"
     # Its turn is over, but it will go on by itself: it waits for a claim, or another part of its session works.
-    WAITING = auto()
+    WAITING = "waiting"
     # Nothing happens before the person's next prompt.
-    IDLE = auto()
+    IDLE = "idle"
 
 
 class KnownActors:
@@ -43,7 +43,7 @@ class KnownActors:
 
     The hub passes its ``records``, which it keeps up to date. Others get the stored ones, read once at the first
     question. That may raise `HubUnreachable`, for a newer format. Only the hub knows subagents, and has ``waits``,
-    which tells whether a session waits for a claim.
+    which tells whether a session waits for a claim. So a command asks `HubActors` for an `activity`.
     """
 
     def __init__(
@@ -88,22 +88,33 @@ class KnownActors:
     def activity(self, name: str) -> Activity:
         """Tell what an agent that has not ended is doing."""
         session = name.partition(SUBAGENT)[0]
-        if self._is_at_work(session):
+        if self.is_at_work(session):
             return Activity.WORKING if self.is_in_turn(name) else Activity.WAITING
         return Activity.WAITING if self._waits(session) else Activity.IDLE
+
+    def activities(self) -> dict[str, Activity]:
+        """Tell the `activity` of each session and subagent that has not ended."""
+        return {name: self.activity(name) for name in self.not_ended(list(self._records))}
+
+    def is_idle(self, name: str) -> bool:
+        """Is it an agent that has not ended, and does nothing before the person's next prompt?"""
+        return self.state(name) is not ActorState.ENDED and self.activity(name) is Activity.IDLE
+
+    def subagents_of(self, session: str) -> list[str]:
+        """Name the subagents of a session that have not finished."""
+        return [name for name in list(self._records) if agent_names.acts_for(session, name)]
 
     def is_in_turn(self, name: str) -> bool:
         """Has this session or subagent a turn that has not ended? True if no hook tells of its turns."""
         task = agent_tasks.of(self._env, name)
         return task is None or task.working
 
-    def _is_at_work(self, session: str) -> bool:
+    def is_at_work(self, session: str) -> bool:
         """Is the session or one of its subagents in a turn? An error stops subagents too, although no hook says so."""
         task = agent_tasks.of(self._env, session)
         if task is None or task.working:
             return True
-        subagents = [name for name in list(self._records) if agent_names.acts_for(session, name)]
-        return not task.failed and any(map(self.is_in_turn, subagents))
+        return not task.failed and any(map(self.is_in_turn, self.subagents_of(session)))
 
     def not_ended(self, names: Iterable[str]) -> list[str]:
         """Select the names under which somebody may still act."""

@@ -105,9 +105,10 @@ def alone(folder: str, patience_s: float = 3600.0) -> Iterator[None]:
 DRAFT = ".synapse-draft"
 
 
-def write(path: str, content: bytes, mode: int) -> bool:
+def write(path: str, content: bytes, mode: int, *, sync: bool = True) -> bool:
     """Make ``path`` hold ``content`` with ``mode``; was that a change? A link in its place is replaced.
 
+    Without ``sync``, a power cut may leave the file empty.
     Raises: OSError, where it cannot be written.
     """
     if holds(path, content, mode):
@@ -119,7 +120,8 @@ def write(path: str, content: bytes, mode: int) -> bool:
         file.write(content)
         file.flush()
         os.fchmod(file.fileno(), mode)
-        os.fsync(file.fileno())
+        if sync:
+            os.fsync(file.fileno())
     os.rename(draft, path)
     return True
 

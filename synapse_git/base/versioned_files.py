@@ -47,10 +47,10 @@ class Format(NamedTuple):
     def encode(self, fields: Mapping[str, Any]) -> bytes:
         return json.dumps({"format": self.version, **fields}).encode()
 
-    def write(self, path: str, fields: Mapping[str, Any]) -> None:
+    def write(self, path: str, fields: Mapping[str, Any], *, sync: bool = True) -> None:
         """Only the user can read the file. Raises: NewerFormat, OSError."""
         self.read(path)
-        files.write(path, self.encode(fields), 0o600)
+        files.write(path, self.encode(fields), 0o600, sync=sync)
 
     def remove(self, path: str) -> None:
         """Raises: NewerFormat, OSError."""

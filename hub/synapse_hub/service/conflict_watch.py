@@ -144,7 +144,8 @@ class ConflictWatch:
                 agents.append(Agent(_as_name(name)))
             else:
                 task = _as_name(turn.shown) if shares_task else ""
-                agents.append(Agent(_as_name(name), "working" if turn.working else "idle", task))
+                state = "working" if self._services.actors().is_at_work(name) else "idle"
+                agents.append(Agent(_as_name(name), state, task))
         return agents
 
     def publish(self, common_dir: str, findings: Findings) -> None:

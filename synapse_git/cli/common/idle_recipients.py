@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from synapse_git.agents import agent_tasks, ended_holders
 from synapse_git.base import texts
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
+from synapse_git.client.hub_actors import HubActors
 
 
 def mention(context: Context, recipient: str) -> None:
     """Say on standard error if ``recipient`` is idle. That is known only of this machine's agents with hooks."""
-    task = agent_tasks.of(context.hub, recipient)
-    if task and not task.working and not ended_holders.has_ended(context.hub, recipient):
+    if HubActors(context.hub).is_idle(recipient):
         output.message(f"note: {texts.said(recipient)} is idle, and reads this at its next prompt")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import agent_states, background_waits
+from synapse_git.agents.known_actors import Activity
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
 from synapse_git.changes.commit import planning as commit_plan
@@ -17,6 +18,7 @@ from synapse_git.changes.work.checkout_work import Work, by, matches, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review.commit_call import CommitCall
+from synapse_git.client.hub_actors import HubActors
 from synapse_git.history.lines.writers import NOBODY, YOU
 
 _SHOWN = 5
@@ -148,23 +150,23 @@ def _together(context: Context, work: Work, request: Request, plan: Plan, call: 
 
 
 def _for_agent(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
-    states = agent_states.read(context.hub)
+    states = agent_states.read(context.hub, HubActors(context.hub))
     if fix := _for_joined_files(context, work, request, plan, call):
         return fix
-    idle = [name for name in names_of(plan.others) if states.of(name).state in ("idle", "ended")]
+    idle = [name for name in names_of(plan.others) if states.of(name).is_idle_or_ended]
     if not idle and _can_go_first(work, plan):
         return f"Wait until those are committed, or commit your other files: {_other_files(call)}"
     together = _together(context, work, request, plan, call)
     why = f"{idle[0]} is idle. " if idle else ""
     partners = {change.writer for change in prerequisites.find(work, request, plan)}.difference(request.writers)
-    if partners and all(states.of(name).state == "idle" for name in partners):
+    if partners and all(states.of(name).activity is Activity.IDLE for name in partners):
         return f"{why}Commit your other files: {_other_files(call)}. Or run this, which asks the user, to {together}"
     return f"{why}Commit your other files: {_other_files(call)}. The user can {together}"
 
 
 def _background_wait(context: Context, work: Work, request: Request, plan: Plan) -> str:
     """How to wait until the agents in the way have committed or are idle. Empty if none works, or nothing wakes."""
-    states = agent_states.read(context.hub)
+    states = agent_states.read(context.hub, HubActors(context.hub))
     working = [name for name in names_of(plan.others) if states.of(name).state == "working"]
     if not working or not background_waits.is_woken(context.hub, work_access.acting_agent(context)):
         return ""
@@ -188,8 +190,8 @@ def _for_joined_files(context: Context, work: Work, request: Request, plan: Plan
         return ""
     words = call.of([work_access.acting_agent(context), *partners]).words
     together = work_access.for_files(context, work, words, sorted(paths))
-    states = agent_states.read(context.hub)
-    if working := [name for name in partners if states.of(name).state == "working"]:
+    states = agent_states.read(context.hub, HubActors(context.hub))
+    if working := [name for name in partners if states.of(name).activity in (Activity.WORKING, Activity.WAITING)]:
         whom = " and ".join(map(texts.said, working))
         return f"Commit your other files: {_other_files(call)}. Once {whom} is idle, commit both: {together}"
     return f"Commit both together, and then the rest of yours: {together}"

@@ -6,12 +6,12 @@ Reversing an undo removes what the undo had brought back. That counts as no loss
 from __future__ import annotations
 
 from synapse_git.agents import agent_names
-from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo.request import Request
 from synapse_git.changes.work.relations import Viewpoint
 from synapse_git.cli.common.context import Context
+from synapse_git.client.hub_actors import HubActors
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 
@@ -25,7 +25,7 @@ def check_write(context: Context, store: Store, version: Version) -> None:
     if state is None or not agent_names.by_agent(context.env):
         return
     agent = agent_names.who(None, context.hub)
-    view = Viewpoint(KnownActors(context.hub), agent)
+    view = Viewpoint(HubActors(context.hub), agent)
     undone = Request(version.stored.entry.undone_writer)
     for writer in filter(undone.selects, state.ownership.owners):
         successor = view.successor(writer)

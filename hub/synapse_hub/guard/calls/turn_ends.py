@@ -20,6 +20,7 @@ from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, TaskKind
 from synapse_hub.guard.sessions import teammates
 from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.session_memory import TurnLog
 from synapse_hub.guard.work.agent_turns import AgentTurns
 from synapse_hub.guard.work.succession import Succession
 
@@ -49,7 +50,7 @@ class TurnEnds:
         self._turns = turns
         self._succession = succession
         self._claim_ends = claim_ends
-        self._working: dict[str, _Activity] = {}
+        self._working: dict[str, _Activity] = _running_turns(sessions)
         # By session: what it last said to run in the background.
         self._background: dict[str, Sequence[BackgroundTask]] = {}
 
@@ -66,6 +67,7 @@ class TurnEnds:
             self._set_subagent_state(agent, working=True)
         self._working[agent] = _Activity(time.time(), event.subagent, transcript, DIALECTS[event.harness], run.home)
         trim(self._working, _MAX_AGENTS)
+        self._sessions.memory.update(agent, log=TurnLog(event.harness, transcript, event.subagent))
 
     def end_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
@@ -189,6 +191,16 @@ class TurnEnds:
 
     def _set_subagent_state(self, subagent: str, *, working: bool) -> None:
         agent_tasks.put(self._sessions.env, subagent, AgentTask(working=working, since=time.time()))
+
+
+def _running_turns(sessions: Sessions) -> dict[str, _Activity]:
+    """Find the turns that began under the previous hub. Only their transcripts may tell of their ends."""
+    running = {}
+    for agent, kept in sessions.memory.agents().items():
+        task, log = agent_tasks.of(sessions.env, agent), kept.log
+        if task and task.working and log and log.harness in DIALECTS:
+            running[agent] = _Activity(task.since, log.subagent, log.transcript, DIALECTS[log.harness], None)
+    return running
 
 
 def _kinds(tasks: Sequence[BackgroundTask]) -> set[TaskKind]:

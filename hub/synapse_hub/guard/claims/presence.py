@@ -11,6 +11,7 @@ from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.activity import Activity
 from synapse_hub.core.commands import RegisterWorktree
+from synapse_hub.guard.sessions.session_memory import SessionMemory
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service import worktrees
 from synapse_hub.service.services import Services
@@ -19,7 +20,8 @@ from synapse_hub.service.services import Services
 class Presence:
     """Paths are spelled as in claims."""
 
-    def __init__(self, services: Services, loop: EventLoop) -> None:
+    def __init__(self, services: Services, loop: EventLoop, memory: SessionMemory) -> None:
+        self._memory = memory
         self._services = services
         self._loop = loop
 
@@ -27,6 +29,7 @@ class Presence:
         """``agent`` works in ``here``, so that it is watched, and copies are kept."""
         tree = here.tree(create=True)
         self._update(tree, lambda activity, now: activity.enter(agent, now))
+        self._memory.add_worktree(agent, tree)
         self.register(agent, here, tree, here.namespace())
 
     def has_worked_in(self, agent: str, here: Checkout) -> bool:
@@ -42,7 +45,10 @@ class Presence:
             for path in paths:
                 activity.wrote(path, agent, now)
 
-        self._update(here.tree(), note)
+        tree = here.tree()
+        self._update(tree, note)
+        if paths:
+            self._memory.add_worktree(agent, tree)
 
     def withdraw(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
         """The announced edits of ``paths`` will not be made."""

@@ -87,13 +87,10 @@ class Succession:
             return
         process, _ = agent_names.process_of(pid)
         others = [one for one in self._sessions.known() if process and one.pid == process and one.id]
-        idle = [one for one in others if one.id != event.session and self._is_idle(one.name)]
+        idle = [one for one in others if one.id != event.session and self._sessions.actors.is_idle(one.name)]
         if idle and terminals.shows_chat(process, DIALECTS[event.harness]):
             for one in idle:
                 self._ends.end(one.name)
-
-    def _is_idle(self, session: str) -> bool:
-        return not self._sessions.actors.is_in_turn(session) and not self._sessions.subagents_of(session)
 
     def _forked_from(self, event: AgentEvent, process: int, home: Checkout) -> Actor | None:
         """The session on the command line, else the latest here. None if that still runs: it keeps its work."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.agents.agent_states import AgentStates
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.agents.pending_calls import PendingCall
 from synapse_git.base import layout, repo_paths
 from synapse_git.base.errors import SynapseError
@@ -83,8 +84,9 @@ class Details:
 class DetailReader:
     """Blocks, so call it in a thread, one at a time. It waits only briefly for a checkout that is slow."""
 
-    def __init__(self, env: Mapping[str, str]) -> None:
+    def __init__(self, env: Mapping[str, str], actors: Callable[[], KnownActors]) -> None:
         self._env = env
+        self._actors = actors
         self._branches = Refreshed[str, dict[str, BranchState]]()
         self._happenings = Refreshed[str, list[Happening]]()
         self._checkouts = Refreshed[Location, CheckoutDetails]()
@@ -115,7 +117,7 @@ class DetailReader:
             )
             for worktree, place in locations.items()
         }
-        return Details(details, locations, happened, agent_states.read(self._env), person)
+        return Details(details, locations, happened, agent_states.read(self._env, self._actors()), person)
 
     def _checkout(self, place: Location) -> Source[CheckoutDetails]:
         def stamp() -> object:

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from itertools import chain
 
 import msgspec
 
 from synapse_git.agents import agent_names
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.merging.outlines.outline import Machine
@@ -62,6 +63,7 @@ class Overview:
         outlines: OutlineBoard,
         waiters: Waiters,
         unfinished: UnfinishedTasks,
+        actors: Callable[[], KnownActors],
     ) -> None:
         self._unfinished = unfinished
         self._waiters = waiters
@@ -77,7 +79,7 @@ class Overview:
         self._turn = asyncio.Lock()
         self._pause_until = 0.0
         self._latest = b""
-        self._reader = DetailReader(os.environ)
+        self._reader = DetailReader(os.environ, actors)
         self._details = Details()
         self._reading: asyncio.Future[tuple[Details, float]] | None = None
         self._read_after = 0.0

@@ -251,3 +251,38 @@ def test_a_commit_waits_for_a_colleagues_claim(box, tmp_path):
         assert re.search(r"first run git fetch.*\nexit 0", wait.output())
         waiter.run("git commit -qam mine")
         owner.done("synapse-git", "claim", "src", "--wait", "30", agent="ana")
+
+
+def test_nobody_calls_a_waiting_agent_idle(box, agents):
+    waiter, other = agents
+    box.done("synapse-git", "claim", FILE, agent="ana")
+    waiter.write("size.py", "def size():\n    return 5\n")
+    waiter.run("synapse-git claim notes.txt -t notes")
+    Wait(waiter, waiter.write(FILE, check=False).refusal)
+    other.write("user.py", "from size import size\n\nsize()\n")
+
+    refusal = other.write("notes.txt", check=False).refusal
+    assert f"{waiter.name} is waiting" in refusal and "--take-over" not in refusal
+    for words in (f"send --to {waiter.name} hello", "check --wait 1s size.py", "commit -m mine", "status"):
+        said = other.run(f"synapse-git {words}", check=False).text
+        assert "is idle" not in said and "--take-over" not in said, said
+
+
+def test_two_agents_do_not_wait_for_each_others_lines(agents):
+    first, second = agents
+    first.write("first.py", "size = 5\n")
+    second.write("second.py", "size = 5\n")
+    Wait(first, first.edit("second.py", "5", "6", check=False).refusal)
+
+    said = second.run("synapse-git check --wait 100s first.py", check=False).result.text
+
+    assert "The holder is waiting for you" in said and "retry" not in said
+
+
+def test_status_offers_no_takeover_of_an_agent_between_two_prompts(agents):
+    resting, reader = agents
+    resting.write(FILE)
+    resting.event("Stop")
+    assert "--take-over" not in reader.run("synapse-git status").result.text
+    resting.event("StopFailure", error="rate_limit")
+    assert f"An error has stopped {resting.name}" in reader.run("synapse-git status").result.text

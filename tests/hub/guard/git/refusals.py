@@ -1,5 +1,6 @@
 """Word the refusal of a change without a hub."""
 
+from synapse_git.agents.known_actors import KnownActors
 from synapse_hub.guard.rules.model.facts import Commit, Finding, GitChange
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.verdicts.decision import decide
@@ -10,4 +11,5 @@ from synapse_hub.guard.rules.wording.holder_advice import Reader
 def refusal_of(problem, context):
     """The text for a change against which only the claims in ``problem`` stand."""
     collected = objections.collect([Finding("", GitChange(context, Commit(()), problem))])
-    return explain(decide(collected, can_confirm=False), Reader({"HOME": "/nowhere"}, "")).text()
+    env = {"HOME": "/nowhere"}
+    return explain(decide(collected, can_confirm=False), Reader(env, "", KnownActors(env))).text()

@@ -39,7 +39,8 @@ def removed(scene: Scene, effect: Removes) -> Iterator[RemovedRepositories | Rem
     emptied = [os.path.dirname(path) for path in paths if os.path.basename(path) in ("HEAD", "objects")]
     starts = [*filter(_is_git_dir, dict.fromkeys(emptied)), *folders]
     git_dirs = _git_dirs([path for path in starts if not selection.is_dependency(path)])
-    foreign = (git_dir for git_dir in git_dirs if not scene.sessions.commands.ran_at(scene.agent, _made_at(git_dir)))
+    memory = scene.sessions.memory
+    foreign = (git_dir for git_dir in git_dirs if not memory.ran_command_at(scene.agent, _made_at(git_dir)))
     if roots := tuple(dict.fromkeys(git_dir.removesuffix("/.git") for git_dir in foreign)):
         yield RemovedRepositories(roots)
         return

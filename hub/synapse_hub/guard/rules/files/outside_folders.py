@@ -91,7 +91,7 @@ class _FileSearch:
         if status.st_ctime < self._began:
             return True
         # A file that the session has unpacked or copied may have an old mtime too.
-        is_by_session = self._scene.sessions.commands.ran_at(self._scene.agent, status.st_ctime)
+        is_by_session = self._scene.sessions.memory.ran_command_at(self._scene.agent, status.st_ctime)
         return status.st_mtime < self._began and not is_by_session
 
 

@@ -25,11 +25,12 @@ Conflicts = Sequence[Mapping[str, Any]]
 class Reader(NamedTuple):
     """The agent that reads a refusal. ``env`` leads to the hub's state directory.
 
-    ``is_woken``: its program wakes it when a background command ends.
+    ``actors``: the hub's. ``is_woken``: its program wakes it when a background command ends.
     """
 
     env: Mapping[str, str]
     agent: str
+    actors: KnownActors
     is_woken: bool = False
 
 
@@ -40,8 +41,6 @@ def ask(holder: str) -> str:
 
 def about_owner(reader: Reader, holder: Owner) -> list[str]:
     """Say how to reach a live holder whose work no approval opens."""
-    if holder.relation is Relation.WAITING:
-        return [f"{texts.said(holder.name)} is waiting, and will go on by itself. {ask(holder.name)}"]
     return about_name(reader, holder.name)
 
 
@@ -49,7 +48,10 @@ def about_name(reader: Reader, holder: str) -> list[str]:
     """Say whether the holder would answer, and what to do then. An idle one reads no message and commits nothing."""
     if has_ended(reader.env, holder):
         return [f"The session {texts.said(holder)} has ended. To see its claims:  synapse-git status", takeover(holder)]
-    if _rests(reader, holder):
+    activity = reader.actors.activity(holder)
+    if activity is Activity.WAITING:
+        return [f"{texts.said(holder)} is waiting, and will go on by itself. {ask(holder)}"]
+    if activity is Activity.IDLE:
         return [f"{_will_not_answer(holder)} If its changes are in your way, tell the user.", takeover(holder)]
     if agent_tasks.of(reader.env, holder):
         return [f"{texts.said(holder)} is working. {ask(holder)}"]
@@ -78,7 +80,7 @@ def about_claims(reader: Reader, claimed: Claimed, *, offers_wait: bool) -> list
     is_commands = texts.ends_with_command(conflicts[0])  # that runs on, even if its holder's last turn has ended
     if wait and not is_commands:
         return before_wait(reader, holder, wait)
-    if offers_wait and not wait and (is_commands or not _rests(reader, holder)):
+    if offers_wait and not wait and (is_commands or not reader.actors.is_idle(holder)):
         files = background_waits.behind(claimed.here, conflicts).operands
         wait = _short_wait(files, claimed.problem.get(problems.RESERVE, ""))
     ways = [about_command(conflicts[0])] if is_commands else about_name(reader, holder)
@@ -87,7 +89,7 @@ def about_claims(reader: Reader, claimed: Claimed, *, offers_wait: bool) -> list
 
 def before_wait(reader: Reader, holder: str, wait: str) -> list[str]:
     """The ways for an agent that is told to ``wait`` in the background, and so need not turn to the user."""
-    if _rests(reader, holder):
+    if reader.actors.is_idle(holder):
         return [f"{_will_not_answer(holder)} The user sees it when you wait.", wait, takeover(holder)]
     return [*about_name(reader, holder), wait]
 
@@ -111,15 +113,15 @@ def of_problem(reader: Reader, problem: Mapping[str, Any], action: str) -> Expla
     reason = str(problem.get("detail", ""))
     conflicts: Conflicts = problem.get("conflicts") or ()
     owners = list(dict.fromkeys(conflict["owner"] for conflict in conflicts))
-    if len(owners) == 1 and (_rests(reader, owners[0]) or has_ended(reader.env, owners[0])):
+    if len(owners) == 1 and not _is_working(reader, owners[0]):
         reason = refusals.edit_conflict(action, problem["changed_total"], owners, conflicts[0], may_rest=True)
     ways = (texts.said(problem["fix"], most=None),) if problem.get("fix") else ()
     details = tuple(texts.conflicts(problem))
     return Explanation(texts.said(reason, most=None), ways, details, code=problem.get("reason", ""))
 
 
-def _rests(reader: Reader, holder: str) -> bool:
-    return KnownActors(reader.env).activity(holder) is not Activity.WORKING
+def _is_working(reader: Reader, holder: str) -> bool:
+    return not has_ended(reader.env, holder) and reader.actors.activity(holder) is Activity.WORKING
 
 
 def _will_not_answer(holder: str) -> str:

@@ -1,0 +1,44 @@
+"""Ask the hub what the agents are doing. It alone knows their waits and their subagents."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import cached_property
+from typing import Any
+
+from synapse_git.agents import agent_names
+from synapse_git.agents.known_actors import Activity, KnownActors
+from synapse_git.base.errors import SynapseError
+from synapse_git.client import hub_client
+
+
+class HubActors(KnownActors):
+    """The `KnownActors` of a command. It asks a running hub once, and without an answer uses the stored turns."""
+
+    def activity(self, name: str) -> Activity:
+        """Tell what an agent that has not ended is doing, as the guard sees it."""
+        stored = super().activity(name)
+        if stored is Activity.WORKING:  # no wait changes that
+            return stored
+        reported = self._answer["activities"].get(name)
+        return Activity(reported) if reported else stored
+
+    def subagents_of(self, session: str) -> list[str]:
+        """Name the subagents of a session that have not finished."""
+        return [name for name in self._answer["activities"] if agent_names.acts_for(session, name)]
+
+    def waits_for(self, waiter: str, holder: str) -> bool:
+        """Does ``waiter`` wait for ``holder``, directly or through other agents that wait?"""
+        reached = [waiter]
+        for name in reached:
+            for wait in self._answer["waits"]:
+                if agent_names.related(wait["agent"], name) and wait["holder"] not in reached:
+                    reached.append(wait["holder"])
+        return any(agent_names.related(name, holder) for name in reached[1:])
+
+    @cached_property
+    def _answer(self) -> dict[str, Any]:
+        with suppress(SynapseError):  # a hub of an earlier release lacks the route
+            if answer := hub_client.ask_running(self._env, "/v2/activities"):
+                return answer.document
+        return {"activities": {}, "waits": []}
