@@ -6,7 +6,7 @@ The answer decides about a question or a report, and never about a deletion. All
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple, TypeAlias
 
 from synapse_git.merging import merged_branches
@@ -35,12 +35,14 @@ class Remains(NamedTuple):
 
     ``tips``: the commits that branches have moved to. ``stashes``: new stash entries. ``in_files``: look at the
     checkout too. ``by_rebase``: a rebase has moved the branch.
+    ``abandoned``: commits that are the tips of branches now, but will not be by then.
     """
 
     tips: Sequence[str] = ()
     stashes: Sequence[str] = ()
     in_files: bool = False
     by_rebase: bool = False
+    abandoned: Collection[str] = ()
 
 
 def listed(root: str, *revisions: str) -> list[Commit]:
@@ -88,8 +90,8 @@ def with_lost_content(root: str, commits: Sequence[Commit], target: str, remains
             lost.append(commit)
     if not lost:
         return []
-    likely = merged_branches.likely_targets(root, tip)
-    merge_targets = {target, git.commit_id(root, "HEAD"), *remains.tips, *likely} - {"", tip}
+    likely = {git.commit_id(root, "HEAD"), *merged_branches.likely_targets(root, tip)}.difference(remains.abandoned)
+    merge_targets = {target, *remains.tips, *likely} - {"", tip}
     return [] if merged_branches.is_merged(root, tip, merge_targets) else lost
 
 

@@ -6,65 +6,60 @@ from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import rights
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, refs
+from synapse_git.repo import refs
+from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.branches import push_rewrites, rev_lists
 from synapse_hub.guard.rules.commands.resolve import setting
 from synapse_hub.guard.rules.head import named_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, ForcedPermanentBranch
+from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import (
-    UNKNOWN_REVISION,
-    Commits,
     ForcePushes,
-    Merges,
-    MovesHead,
-    Replays,
-    Rewinds,
-    Rewrites,
     Unknown,
 )
 
 
 def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:
     """By the remote's branch as it was last fetched or pushed. Git's hook judges what cannot be foreseen here."""
-    if effect.source and any(isinstance(one, MovesHead | Merges) for _, one in scene.earlier_effects(here)):
-        return
-    current = refs.branch(here.git_dir)
-    branch = effect.branch or current
+    line = scene.expected_refs(here)
+    current = line.current
+    branch = current if effect.branch in ("", "HEAD", "@") else effect.branch
     keys = (f"branch.{current}.pushremote", "remote.pushdefault", f"branch.{current}.remote")
     remote = effect.remote or next(filter(None, (setting(here.root, key) for key in keys)), "origin")
-    default = "" if effect.branch or effect.remote else git.output(here.root, "for-each-ref", *_push_ref(current))
-    old = git.commit_id(here.root, default or f"refs/remotes/{remote}/{branch}")
-    is_checked_out = effect.source.removeprefix("refs/heads/") in ("HEAD", "@", current)
-    source = (_reset_target(scene, here) if is_checked_out else "") or effect.source
-    new = git.commit_id(here.root, source) if effect.source else ""
+    default = "" if effect.branch or effect.remote else line.present.push_ref(current)
+    old = line.find(default or f"{FETCHED}{remote}/{branch}").commit
+    new = _pushed_commit(scene, line, effect.source)
     if old and (new or not effect.source):
         yield from overwritten(scene, here, remote, branch, old, new)
 
 
-def _reset_target(scene: Scene, here: Checkout) -> str:
-    """The revision to which the command line resets HEAD, if it moves HEAD in no other way; else ''."""
-    if any(isinstance(effect, Unknown) for step in scene.earlier for effect in step.effects):
+def _pushed_commit(scene: Scene, line: LineRefs, source: str) -> str:
+    """The existing commit by which a push of ``source`` is judged; '' if there is none."""
+    tip = line.find(source)
+    if not tip.commit or not tip.is_exact or not line.is_certain:
         return ""
-    moving = Commits | Rewinds | Rewrites | Replays
-    match [effect for _, effect in scene.earlier_effects(here) if isinstance(effect, moving)]:
-        case [Rewinds(target)] if target != UNKNOWN_REVISION:
-            return target
-        case _:
-            return ""
+    runs_script = any(isinstance(effect, Unknown) for step in scene.earlier for effect in step.effects)
+    if not tip.parent and not runs_script:
+        return tip.commit
+    # New commits may bring back what the line has reset, so only what the branch lacks already counts as dropped.
+    branch = line.current if source in ("HEAD", "@") else source.removeprefix(LOCAL)
+    present_name = line.present_name(branch)
+    return line.present.commit(present_name) if present_name else ""
 
 
 def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str, new: str) -> Iterator[Fact]:
     """A remote's ``branch`` goes from the commit ``old`` to ``new``, or is deleted. A rebased commit is not dropped."""
     if push_rewrites.forces_permanent_branch(here, branch, old, new):
         yield ForcedPermanentBranch(branch, old)
+    line = scene.refs(here)
+    kept = line.holders(without=[f"{FETCHED}{remote}/{branch}"])
     if new:
         replaced = push_rewrites.replaced_by_base(here, branch, old, new)
         span = ["--cherry-pick", "--right-only", "--no-merges", f"{new}...{old}", "--not", *replaced]
     else:
-        kept = [f"--exclude={remote}/{branch}", *rev_lists.remote_refs(scene), *rev_lists.local_refs(scene)]
         span = [old, "--not", *kept]
     dropped = rev_lists.commits(here, *span)
     makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}
@@ -74,7 +69,7 @@ def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str
     authors = frozenset(makers.values())
     if authors <= {OWN}:
         return
-    if not merged_branches.is_merged(here.root, old, [new] if new else rev_lists.integration_tips(here, old)):
+    if not merged_branches.is_merged(here.root, old, [new] if new else rev_lists.integration_tips(line, old)):
         yield DroppedCommits(
             branch, authors, remote, commits=named_commits.of_others(here, makers), is_deletion=not new
         )
@@ -91,7 +86,3 @@ def _rewritten(here: Checkout, commits: Sequence[str], old: str, new: str) -> se
     return {
         one for one in commits if one not in never_had and not changed.isdisjoint(rev_lists.files_of(here, f"{one}^!"))
     }
-
-
-def _push_ref(branch: str) -> tuple[str, str]:
-    return "--format=%(push)", f"refs/heads/{branch or 'HEAD'}"

@@ -15,7 +15,6 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.stages import landing_question, permission
 from synapse_git.repo import git, guard_settings, mainlines, remotes
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.branches import foreseen_refs
 from synapse_hub.guard.rules.model.facts import Landing
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds
@@ -118,7 +117,7 @@ def _movement(scene: Scene, here: Checkout, effect: Effect) -> tuple[str, Sequen
             sources = []
         case _:
             return "", []
-    return foreseen_refs.current_branch(scene, here), sources
+    return scene.expected_refs(here).current, sources
 
 
 def _is_remote(here: Checkout, revision: str) -> bool:

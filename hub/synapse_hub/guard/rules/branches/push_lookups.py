@@ -7,38 +7,33 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from synapse_git.repo import git, mainlines, refs, remotes
+from synapse_git.repo import mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.branches import foreseen_refs
 from synapse_hub.guard.rules.branches.push_refspecs import HEADS, PushSettings, Update
-from synapse_hub.guard.rules.commands import own_commands
 from synapse_hub.guard.rules.model.facts import PushToMain
+from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
-    Commits,
     Configures,
-    Merges,
-    MovesBranch,
-    MovesHead,
     Pushes,
-    Replays,
-    Rewinds,
-    Rewrites,
     Step,
 )
 
 
 def foreseen(scene: Scene, here: Checkout, effect: Pushes) -> Iterator[PushToMain]:
     """Judge a push before its command line runs."""
-    current = _current_branch(scene, here)
+    line = scene.expected_refs(here)
+    # Git's settings do not know a branch yet that the line creates or renames.
+    is_known = line.is_certain and line.present_name(line.current) == line.current
+    current = line.current if is_known else ""
     settings = PushSettings(here.root, current, _overrides(scene, here, current))
     remote = effect.remote or settings.default_remote()
     for main in _mains(here, remote):
         for update in settings.updates(effect, remote, main):
             unnamed_from = _unnamed_source(here, effect, update, main)
             needs_approval = unnamed_from or remotes.uses_pull_requests(here.settings)
-            if needs_approval and _moves(scene, here, update, f"refs/remotes/{remote}/{main}", current):
+            if needs_approval and _moves(line, update, f"refs/remotes/{remote}/{main}"):
                 yield PushToMain(remote, main, current, unnamed_from)
 
 
@@ -81,17 +76,6 @@ def _mains(here: Checkout, remote: str) -> list[str]:
     return sorted(names - {""})
 
 
-def _current_branch(scene: Scene, here: Checkout) -> str:
-    """The branch that is checked out at the push; '' if there is none, or the line goes to an unknown or new one."""
-    for _, effect in scene.earlier_effects(here):
-        match effect:
-            case MovesHead("new branch" | "rename"):
-                return ""
-            case MovesHead("switch", target) if not git.commit_id(here.root, HEADS + target):
-                return ""
-    return foreseen_refs.current_branch(scene, here)
-
-
 def _overrides(scene: Scene, here: Checkout, current: str) -> dict[str, str | None]:
     """The settings that the command line makes for the push."""
     overrides: dict[str, str | None] = {}
@@ -108,26 +92,12 @@ def _options(push: Step) -> dict[str, str | None]:
     return {effect.key: effect.value for effect in push.effects if isinstance(effect, Configures)}
 
 
-def _moves(scene: Scene, here: Checkout, update: Update, tracking_ref: str, current: str) -> bool:
+def _moves(line: LineRefs, update: Update, tracking_ref: str) -> bool:
     """Would ``update`` change the remote's branch? Git itself rejects an unforced one that is no fast-forward."""
-    if not update.source or _line_may_move(scene, here, update.source, current):
+    source = line.find(update.source)
+    if not update.source or source.parent or not source.is_exact:
         return True
-    old, new = git.commit_id(here.root, tracking_ref), git.commit_id(here.root, update.source)
+    old, new = line.find(tracking_ref).commit, source.commit
     if not new or new == old:
         return False
-    return update.forced or not old or not git.output(here.root, "rev-list", "--max-count=1", f"{new}..{old}")
-
-
-def _line_may_move(scene: Scene, here: Checkout, source: str, current: str) -> bool:
-    """May an earlier step of the command line give ``source`` new commits?"""
-    branch = source.removeprefix(HEADS)
-    is_checked_out = branch in ("HEAD", "@", current)
-    for _, effect in scene.earlier_effects(here):
-        match effect:
-            case MovesBranch(moved) if moved == branch:
-                return True
-            case Commits() | Merges() | Rewinds() | Rewrites() | Replays() | MovesHead("pull" | "rebase") if (
-                is_checked_out
-            ):
-                return True
-    return is_checked_out and any(step.name == own_commands.COMMIT for step in scene.earlier)
+    return update.forced or not old or line.present.merge_base(old, new) == old

@@ -6,11 +6,20 @@ from typing import NamedTuple
 
 from synapse_hub.guard.shell.git.git_words import invocation
 from synapse_hub.guard.shell.model.command import Command, Word, joined
-from synapse_hub.guard.shell.model.effects import Administers, Lands, Prepares, Rewinds, Step, Tidies, Unknown
+from synapse_hub.guard.shell.model.effects import (
+    OWN_COMMIT,
+    Administers,
+    Lands,
+    Prepares,
+    Rewinds,
+    Step,
+    Tidies,
+    Unknown,
+)
 from synapse_hub.guard.shell.model.options import Arguments, arguments
 
 ADOPT = "synapse-git adopt"
-COMMIT = "synapse-git commit"
+COMMIT = OWN_COMMIT
 
 _COMMIT_OPTIONS_WITH_VALUES = "C agent hub of turn m message F file"
 

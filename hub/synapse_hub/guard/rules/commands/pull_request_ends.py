@@ -6,16 +6,18 @@ import os
 from collections.abc import Iterator, Sequence
 
 from synapse_git.base import layout
-from synapse_git.repo import checkout, mainlines, refs
+from synapse_git.repo import checkout, mainlines
 from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.mainlines import Mainlines
+from synapse_hub.guard.rules.model.line_refs import LineRefs
+from synapse_hub.guard.rules.model.present_refs import PresentRefs
+from synapse_hub.guard.rules.model.ref_steps import RefSteps
 from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
     Effect,
     EndsPullRequest,
     MovesBranch,
     MovesHead,
-    Pushes,
     Step,
 )
 
@@ -29,34 +31,28 @@ def settle(step: Step, effect: EndsPullRequest, earlier: Sequence[Step]) -> Iter
         return
     root = layout.root_around(step.directory)
     git_dir = checkout.at(root)
-    current = refs.branch(git_dir)
-    pushes: dict[str, Step] = {}
+    steps = RefSteps(LineRefs(PresentRefs(root, git_dir), {}))
     for before in earlier:
-        if not before.directory or layout.root_around(before.directory) != root:
-            continue
-        for done in before.effects:
-            match done:
-                case MovesHead("switch", target=name) | MovesHead("new branch", name=name):
-                    current = name
-                case Pushes(refspecs=refspecs) if set(refspecs) <= {"HEAD", current}:
-                    pushes[current] = before
+        if before.directory and layout.root_around(before.directory) == root:
+            steps.apply(before)
+    if not steps.refs.is_certain and effect.branch in ("", UNKNOWN_REVISION):
+        return  # the earlier switch is judged, and the check after the call sees what was deleted
+    current = steps.refs.current
     branch = effect.branch or current
     if branch == UNKNOWN_REVISION:
         lines = mainlines.read(checkout.shared(git_dir))
-        is_proposed = current in pushes or _was_pushed(lines, current)
+        is_proposed = _was_pushed(lines, steps.refs, current)
         is_main = lines.main is not None and lines.main.name == current
         branch = current if is_proposed and not is_main else ""
-    if not branch:
+    if branch in ("", UNKNOWN_REVISION):
         return
     if branch == current:
         yield MovesHead("switch")
-    is_all_pushed = branch in pushes and step.order.requires(pushes[branch].order)
-    if not is_all_pushed:
-        yield MovesBranch(branch)
+    yield MovesBranch(branch)
 
 
-def _was_pushed(lines: Mainlines, branch: str) -> bool:
+def _was_pushed(lines: Mainlines, refs: LineRefs, branch: str) -> bool:
     """True also where a push leaves no trace."""
     if lines.setting(branch, "merge") or not lines.tracks_pushes(branch):
         return True
-    return any(f"{FETCHED}{remote}/{branch}" in lines.refs for remote in lines.remotes)
+    return any(refs.ref(f"{FETCHED}{remote}/{branch}") for remote in lines.remotes)

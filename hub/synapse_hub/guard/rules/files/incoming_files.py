@@ -9,7 +9,7 @@ from typing import Protocol, TypeAlias
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups
-from synapse_hub.guard.rules.head.line_revisions import LineRevisions
+from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import UNKNOWN_PATHSPEC, Discards, Merges, MovesHead, Rewinds, TakesStash
 
@@ -34,7 +34,7 @@ StashLookup: TypeAlias = Callable[[Scene, Checkout, TakesStash], Collection[str 
 
 def find(scene: Scene, here: Checkout, effects: Sequence[BringsFiles], stash_entries: StashLookup) -> set[str]:
     """The paths at which these effects of the current step create a file or a link. Raises: CheckoutError."""
-    revisions = LineRevisions(scene, here)
+    revisions = scene.expected_refs(here)
     paths = set[str]()
     for effect in effects:
         if isinstance(effect, Discards):
@@ -46,7 +46,7 @@ def find(scene: Scene, here: Checkout, effects: Sequence[BringsFiles], stash_ent
     return paths
 
 
-def _from_commits(here: Checkout, revisions: LineRevisions, effect: Merges | MovesHead | Rewinds) -> Iterator[str]:
+def _from_commits(here: Checkout, revisions: LineRefs, effect: Merges | MovesHead | Rewinds) -> Iterator[str]:
     if isinstance(effect, Merges) and effect.verb != "merge":
         kind = "D" if effect.verb == "revert" else "A"
         for revision in effect.revisions:
@@ -74,13 +74,13 @@ def _spans(effect: Merges | MovesHead | Rewinds) -> list[str]:
             return []
 
 
-def _restored(directory: str, revisions: LineRevisions, effect: Discards) -> list[str]:
+def _restored(directory: str, revisions: LineRefs, effect: Discards) -> list[str]:
     """The files that the source of ``effect`` has, and the checkout lacks."""
     pathspecs = [pathspec for pathspec in effect.pathspecs if pathspec != UNKNOWN_PATHSPEC]
     if not pathspecs or not effect.revision or effect.submodules == "only":
         return []
     revision = revisions.resolve(effect.revision)
-    if effect.source == "index" and revision == "HEAD":
+    if effect.source == "index" and revision in ("HEAD", revisions.present.head):
         return _list(directory, ("diff-files", "--diff-filter=D"), "--", *pathspecs)
     return _list(directory, ("diff-index", "--diff-filter=D"), revision, "--", *pathspecs)
 

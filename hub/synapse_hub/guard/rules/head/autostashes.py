@@ -11,9 +11,9 @@ from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.trial_merge import NewCommit
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.head.head_route import Position
 from synapse_hub.guard.rules.model.facts import Return
 from synapse_hub.guard.rules.model.scene import Scene, listed_paths
+from synapse_hub.guard.rules.model.tips import Position
 from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Merges, MovesHead, Rewinds
 
 _NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
@@ -66,11 +66,11 @@ def _commits_merge_cleanly(here: Checkout, head: str, theirs: str, *, may_rebase
 
 def at_position(here: Checkout, position: Position, paths: Collection[str]) -> Return:
     """How the changes in ``paths`` apply once HEAD is there. Raises: CheckoutError."""
-    for revision in (position.start, *position.merged):
-        if revision != "HEAD":
-            result = _with_revision(here, revision, paths, is_merged=position.start == "HEAD")
-            if result != "clean":
-                return result
+    starts_at_head = git.commit_id(here.root, position.start) == refs.head(here.git_dir)
+    for revision in position.merged if starts_at_head else (position.start, *position.merged):
+        result = _with_revision(here, revision, paths, is_merged=starts_at_head)
+        if result != "clean":
+            return result
     return "clean"
 
 

@@ -13,7 +13,6 @@ from synapse_git.base import repo_paths
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.head import autostashes
-from synapse_hub.guard.rules.head.head_route import HeadRoute
 from synapse_hub.guard.rules.model.facts import Return
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
@@ -55,12 +54,10 @@ def _are_carried(scene: Scene, here: Checkout, switch: MovesHead, edited: Collec
     fragile.update(path for path in edited if not scene.unfinished(here)[path].copy.mode)
     if not fragile:
         return True
-    route = HeadRoute(here)
-    for step, effect in (*scene.earlier_effects(here), (scene.current, switch)):
-        route.follow(step, effect)
-    if route.position.merged or not git.commit_id(here.root, route.position.start):
+    files = scene.expected_refs(here, scene.current).files
+    if files.merged or not git.commit_id(here.root, files.start):
         return False
-    return fragile.isdisjoint(autostashes.differing(here, "HEAD", route.position.start))
+    return fragile.isdisjoint(autostashes.differing(here, "HEAD", files.start))
 
 
 def after_pop(scene: Scene, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
@@ -75,14 +72,10 @@ def after_pop(scene: Scene, here: Checkout, stash: Discards, paths: Collection[s
         return ""
     if any(_writes_into(here, step, paths) for step in between):
         return "unknown"
-    route = HeadRoute(here)
-    for step, effect in scene.earlier_effects(here):
-        route.follow(step, effect)
-    for step in between:
-        if _runs_in(scene, here, step):
-            for effect in step.effects:
-                route.follow(step, effect)
-    return autostashes.at_position(here, route.position, paths)
+    # A directory that does not exist yet may become a worktree.
+    steps = [step for step in between if os.path.isdir(step.directory)]
+    files = scene.expected_refs(here, *steps).files
+    return autostashes.at_position(here, files, paths)
 
 
 def _loses_staging(

@@ -61,7 +61,7 @@ def _is_by_hand(message: str) -> bool:
 
 
 def _on_no_ref(scene: Scene, here: Checkout, *besides: str) -> set[str]:
-    kept = ["--branches", "--remotes", "--tags", "--ignore-missing", *besides, *scene.kept_commits()]
+    kept = [*scene.refs(here).holders(), *besides]
     return set(
         git.output(here.root, "rev-list", f"--max-count={_MAX_LOG_ENTRIES}", "HEAD", "--not", *kept, "--").split()
     )

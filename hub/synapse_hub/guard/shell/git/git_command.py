@@ -448,7 +448,11 @@ def _merge(words: GitWords) -> Effects:
         yield from _autostash(words, "merge.autostash", _until_commit(words, stash))
     mainline = "" if words.verb == "merge" else words.value("m", "mainline")
     usual = not words.has(*_STRATEGIES, "ff-only")
-    yield Merges(words.verb, revisions, int(mainline) if mainline.isdecimal() else 1, usual, brings)
+    parent = int(mainline) if mainline.isdecimal() else 1
+    only_stages = words.has("squash", "no-commit") or (words.verb != "merge" and words.has("n"))
+    yield Merges(
+        words.verb, revisions, parent, usual, brings, commits=not only_stages, may_fast_forward=not words.has("no-ff")
+    )
 
 
 # ---- branches ----
@@ -458,13 +462,19 @@ def _branch(words: GitWords) -> Effects:
     names = [word or UNKNOWN_REVISION for word in words.operands]
     forced = words.has("f", "force", "D", "M", "C")
     if words.has("d", "D", "delete"):
-        yield from (MovesBranch(name) for name in names if forced and not words.has("r", "remotes"))
+        for name in names:
+            if words.has("r", "remotes"):
+                yield Keeps("", f"refs/remotes/{name}")
+            else:
+                yield MovesBranch(name) if forced else Keeps("", f"refs/heads/{name}")
     elif words.has("m", "M", "move", "c", "C", "copy") and names:
         source = names[0] if len(names) > 1 else "HEAD"
         if forced:
             yield MovesBranch(names[-1], source)
         if words.has("m", "M", "move"):
             yield MovesHead("rename", source, names[-1])
+        elif not forced:
+            yield Keeps(source, f"refs/heads/{names[-1]}")
     elif forced and names:
         yield MovesBranch(names[0], words.revision(1) or "HEAD")
     elif names and words.options <= {"q", "quiet", "no-track"}:
@@ -472,7 +482,10 @@ def _branch(words: GitWords) -> Effects:
 
 
 def _tag(words: GitWords) -> Effects:
-    if words.operands and words.options <= {"a", "m", "message", "f", "force"}:
+    if words.has("d", "delete"):
+        for name in filter(None, words.operands):
+            yield Keeps("", f"refs/tags/{name}")
+    elif words.operands and words.options <= {"a", "m", "message", "f", "force"}:
         yield Keeps(words.revision(1) or "HEAD", f"refs/tags/{words.revision(0)}")
 
 
@@ -551,8 +564,6 @@ def _push(words: GitWords) -> Effects:
         source = "" if words.has("d", "delete") else source
         if forced or refspec.startswith("+") or not source:
             yield MovesBranch(branch, source) if remote == "." else ForcePushes(remote, source, branch)
-        elif words.operands[1:]:
-            yield Keeps(source)
     yield Pushes(remote or words.value("repo"), _refspecs(words), forced, words.has("prune"), words.has("mirror"))
 
 

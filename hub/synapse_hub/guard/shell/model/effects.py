@@ -17,6 +17,8 @@ EVERYTHING = (":/",)
 UNKNOWN_REVISION = "?"
 # A pathspec that only the shell knows. Git rejects an empty one, so no real one looks like this.
 UNKNOWN_PATHSPEC = ""
+# The name of the step for our own `commit`.
+OWN_COMMIT = "synapse-git commit"
 
 # ---- files, by absolute paths ----
 
@@ -198,7 +200,7 @@ class Replays:
 class Merges:
     """It may stop at a conflict. ``mainline``: the parent against which a merge commit is picked.
 
-    ``brings``: as for `MovesHead`.
+    ``brings``: as for `MovesHead`. ``commits``: false if the result is only staged.
     """
 
     verb: str
@@ -206,6 +208,8 @@ class Merges:
     mainline: int = 1
     may_conflict: bool = True
     brings: str = field(default=UNKNOWN_REVISION, compare=False)
+    commits: bool = field(default=True, compare=False)
+    may_fast_forward: bool = field(default=True, compare=False)
 
 
 @dataclass(frozen=True)
@@ -239,10 +243,13 @@ class Requires:
 
 @dataclass(frozen=True)
 class Keeps:
-    """A new branch, a tag or a push holds on to ``revision``. ``ref``: the new one's full name, '' for a push."""
+    """The branch or tag with the full name ``ref`` holds on to ``revision``.
+
+    Without a revision it is deleted, in a way that needs no verdict: it is a tag, or Git checks that it is merged.
+    """
 
     revision: str
-    ref: str = ""
+    ref: str
 
 
 @dataclass(frozen=True)

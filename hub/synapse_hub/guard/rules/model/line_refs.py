@@ -1,0 +1,203 @@
+"""The refs at one step of a command line, and what a revision means there. `ref_steps` applies the earlier steps."""
+
+from __future__ import annotations
+
+import glob
+import re
+from collections.abc import Collection
+from dataclasses import replace
+from typing import NamedTuple
+
+from synapse_git.repo.branch_refs import FETCHED, LOCAL
+from synapse_hub.guard.rules.model.present_refs import PresentRefs
+from synapse_hub.guard.rules.model.tips import UNKNOWN_FILES, UNKNOWN_TIP, Position, Tip
+from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION
+
+TAGS = "refs/tags/"
+
+_SELECTORS = {LOCAL: "--branches", TAGS: "--tags", FETCHED: "--remotes"}
+_FIRST_PARENTS = re.compile(r"~(?P<count>\d{1,6})|~|\^1?(?![\d{@!-])")
+_EARLIER_CHECKOUT = re.compile(r"-|@\{-(?P<count>[1-9]\d{0,3})\}")
+_UPSTREAM = re.compile(r"(?P<branch>.*)(?P<suffix>@\{(?:u|upstream|push)\})")
+
+
+class ChangedRef(NamedTuple):
+    """A ref that the line has set. ``tip``: None if it is deleted.
+
+    ``present_name``: what a branch is called before the line runs, '' if the line creates it.
+    ``may_be_deleted``: it protects no commit, but may still have some to lose.
+    """
+
+    tip: Tip | None
+    present_name: str = ""
+    may_be_deleted: bool = False
+
+
+class LineRefs:
+    """The refs as one checkout will see them. Methods may raise `CheckoutError`.
+
+    ``changed``: by full name. The worktrees of a repository share it.
+    ``current``: the branch that is checked out, by its name at that time; '' for a detached HEAD.
+    ``is_certain``: false after a switch that could not be followed. HEAD is then taken to have stayed.
+    """
+
+    def __init__(self, present: PresentRefs, changed: dict[str, ChangedRef]) -> None:
+        self.present = present
+        self.changed = changed
+        self.current = present.branch
+        self.is_certain = True
+        self._detached = Tip.at(present.head)
+        # The branches or commits that HEAD has left, oldest first.
+        self._left: list[str] = []
+        self._earlier_heads: dict[str, Tip] = {}
+
+    # ---- questions ----
+
+    @property
+    def head(self) -> Tip:
+        if not self.current:
+            return self._detached
+        return self.ref(LOCAL + self.current) or UNKNOWN_TIP
+
+    @property
+    def files(self) -> Position:
+        """Where the files of the checkout will come from."""
+        return self.head.files if self.is_certain else UNKNOWN_FILES
+
+    @property
+    def is_on_new_branch(self) -> bool:
+        return bool(self.current) and not self.present_name(self.current)
+
+    def ref(self, full_name: str) -> Tip | None:
+        """Where a ref will point; None if it will not exist."""
+        if full_name in self.changed:
+            return self.changed[full_name].tip
+        commit = self.present.commit(full_name)
+        return Tip.at(commit) if commit else None
+
+    def present_name(self, branch: str) -> str:
+        """Undo the line's renames of a branch. One that the line creates has no name yet."""
+        changed = self.changed.get(LOCAL + branch)
+        return changed.present_name if changed else branch
+
+    def find(self, revision: str) -> Tip:
+        """What ``revision`` will mean."""
+        name = revision if revision.startswith(":") else re.split(r"[~^]", revision)[0]
+        tip = self._named(self.spelled_out(name))
+        suffix = revision.removeprefix(name)
+        back = 0
+        while parents := _FIRST_PARENTS.match(suffix):
+            back += int(parents["count"] or 1)
+            suffix = suffix[parents.end() :]
+        while back and tip.parent:
+            tip = tip.parent
+            back -= 1
+        if not back and suffix in ("", "^0", "^{commit}"):
+            return tip
+        if not tip.commit or tip.parent:
+            return UNKNOWN_TIP
+        ancestor = Tip.at(self.present.commit(f"{tip.commit}~{back}{suffix}"))
+        if tip.is_exact:
+            return ancestor
+        return replace(ancestor, files=UNKNOWN_FILES, copied=tip.copied, is_exact=False)
+
+    def resolve(self, revision: str) -> str:
+        """Rewrite a revision or a range so that Git can look it up now, without the commits that the line makes."""
+        for dots in ("...", ".."):
+            if dots in revision:
+                return dots.join(self.resolve(end or "HEAD") for end in revision.split(dots))
+        return self.find(revision).commit or revision
+
+    def spelled_out(self, name: str) -> str:
+        """Replace ``-`` or ``@{-N}`` with the branch or commit that it stands for."""
+        earlier = _EARLIER_CHECKOUT.fullmatch(name)
+        if not earlier:
+            return name
+        count = int(earlier["count"] or 1)
+        if count <= len(self._left):
+            return self._left[-count]
+        before_line = f"@{{-{count - len(self._left)}}}"
+        branch = self.present.full_name(before_line).removeprefix(LOCAL)
+        return branch or self.present.commit(before_line) or UNKNOWN_REVISION
+
+    def holders(self, without: Collection[str] = (), kinds: Collection[str] = tuple(_SELECTORS)) -> list[str]:
+        """The arguments of ``git rev-list`` for all that the refs will hold.
+
+        ``without``: the full names of refs that do not count. ``kinds``: the prefixes of those that do.
+        """
+        arguments = ["--ignore-missing"]
+        for prefix in kinds:
+            for name in (*self.changed, *without):
+                if name.startswith(prefix) and not glob.has_magic(name):
+                    arguments.append(f"--exclude={name.removeprefix(prefix)}")
+            arguments.append(_SELECTORS[prefix])
+        for name, (tip, _, may_be_deleted) in self.changed.items():
+            if tip and not may_be_deleted and name.startswith(tuple(kinds)) and name not in without:
+                arguments += tip.contents
+        return arguments
+
+    def abandoned_tips(self) -> set[str]:
+        """The commits at which a ref points now, but from which the line has moved it."""
+        abandoned = set()
+        for name, (tip, _, _) in self.changed.items():
+            commit = self.present.commit(name)
+            if not tip or commit not in tip.contents:
+                abandoned.add(commit)
+        return abandoned
+
+    def _named(self, name: str) -> Tip:
+        if name in ("", UNKNOWN_REVISION):
+            return UNKNOWN_TIP
+        if name in ("HEAD", "@"):
+            return self.head
+        if name in self._earlier_heads:
+            return self._earlier_heads[name]
+        if upstream := _UPSTREAM.fullmatch(name):
+            return self._upstream(upstream["branch"], upstream["suffix"])
+        for prefix in ("", "refs/", TAGS, LOCAL, FETCHED):  # in Git's order
+            if changed := self.changed.get(prefix + name):
+                return changed.tip or UNKNOWN_TIP
+        if commit := self.present.commit(name):
+            return Tip.at(commit, name)
+        return self.ref(self.present.fetched_ref(name)) or UNKNOWN_TIP
+
+    def _upstream(self, branch: str, suffix: str) -> Tip:
+        if branch in ("", "HEAD"):
+            branch = self.current
+        if present_name := self.present_name(branch):
+            return self._named(self.present.full_name(present_name + suffix))
+        return self.ref(self.present.fetched_ref(branch)) or UNKNOWN_TIP
+
+    # ---- changes ----
+
+    def set_ref(self, full_name: str, tip: Tip | None, *, may_be_deleted: bool = False) -> None:
+        """Move or create a ref, or delete it with None."""
+        is_branch = full_name.startswith(LOCAL) and self.ref(full_name) is not None
+        present_name = self.present_name(full_name.removeprefix(LOCAL)) if is_branch else ""
+        self.changed[full_name] = ChangedRef(tip, present_name, may_be_deleted)
+
+    def rename(self, old: str, new: str) -> None:
+        renamed = ChangedRef(self.ref(LOCAL + old), self.present_name(old))
+        self.changed[LOCAL + old] = ChangedRef(None)
+        self.changed[LOCAL + new] = renamed
+        if old == self.current:
+            self.current = new
+
+    def move_head(self, tip: Tip) -> None:
+        """Move HEAD together with its branch."""
+        self._earlier_heads["HEAD@{1}"] = self.head
+        if self.current:
+            self.changed[LOCAL + self.current] = ChangedRef(tip, self.present_name(self.current))
+        else:
+            self._detached = tip
+
+    def save_orig_head(self) -> None:
+        self._earlier_heads["ORIG_HEAD"] = self.head
+
+    def check_out(self, branch: str, detached: Tip = UNKNOWN_TIP) -> None:
+        """Switch to ``branch``, or without one to the commit ``detached``."""
+        self._earlier_heads["HEAD@{1}"] = self.head
+        self._left.append(self.current or self.head.commit)
+        self.current = branch
+        self._detached = detached
+        self.is_certain = True

@@ -1,0 +1,50 @@
+"""Look up the refs of a checkout as they are before a command line runs, and cache the answers for that line."""
+
+from __future__ import annotations
+
+from functools import cache
+
+from synapse_git.repo import git, refs, remotes
+
+
+class PresentRefs:
+    """``branch``: '' for a detached HEAD. ``head``: '' before the first commit. Methods may raise `CheckoutError`."""
+
+    def __init__(self, root: str, git_dir: str) -> None:
+        self.root = root
+        self.branch = refs.branch(git_dir)
+        self.head = refs.head(git_dir)
+        self._commit_id = cache(git.commit_id)
+        self._output = cache(git.output)
+
+    def commit(self, revision: str) -> str:
+        """The commit that ``revision`` names, '' if there is none."""
+        if revision in ("HEAD", f"refs/heads/{self.branch}"):
+            return self.head
+        return self._commit_id(self.root, revision)
+
+    def full_name(self, revision: str) -> str:
+        """The ref behind a name such as ``@{-1}`` or ``main@{upstream}``, '' if there is none."""
+        name = self._ask("rev-parse", "--verify", "--quiet", "--symbolic-full-name", revision)
+        return name if name.startswith("refs/") else ""
+
+    def merge_base(self, ours: str, theirs: str) -> str:
+        return self._ask("merge-base", ours, theirs)
+
+    def listed(self, *revisions: str) -> list[str]:
+        """The commits that ``git cherry-pick`` would take for these revisions and ranges."""
+        return self._ask("rev-list", "--no-walk", "--end-of-options", *revisions, "--").split()
+
+    def fetched_ref(self, branch: str) -> str:
+        """The remote branch from which a switch would create ``branch``. It need not exist."""
+        at_origin = f"refs/remotes/origin/{branch}"
+        if self.commit(at_origin):
+            return at_origin
+        return f"refs/remotes/{remotes.primary(self.root)}/{branch}"
+
+    def push_ref(self, branch: str) -> str:
+        """The remote branch to which a bare ``git push`` sends ``branch``, '' if Git's settings name none."""
+        return self._ask("for-each-ref", "--count=1", "--format=%(push)", f"refs/heads/{branch or 'HEAD'}")
+
+    def _ask(self, *arguments: str) -> str:
+        return self._output(self.root, *arguments, ok=(0, 1, 128))

@@ -1,0 +1,271 @@
+"""Apply the steps of a command line to its refs, so that ``A && B`` is judged as B is after A has run.
+
+A step that may have failed still counts where it takes something away, as a reset or a deletion does. It does not count
+where it would make a later step harmless, as a commit, a merge or a push does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from synapse_git.repo.branch_refs import FETCHED, LOCAL
+from synapse_hub.guard.rules.model.line_refs import LineRefs
+from synapse_hub.guard.rules.model.tips import UNKNOWN_FILES, UNKNOWN_TIP, Position, Tip
+from synapse_hub.guard.shell.model.effects import (
+    EVERYTHING,
+    OWN_COMMIT,
+    UNKNOWN_REVISION,
+    Commits,
+    Discards,
+    Effect,
+    GivesUp,
+    Keeps,
+    Merges,
+    MovesBranch,
+    MovesHead,
+    Pushes,
+    Replays,
+    Rewinds,
+    Rewrites,
+    Step,
+    Unknown,
+)
+
+
+def moves_refs(step: Step) -> bool:
+    """Can the step move a ref in a way that its words tell?"""
+    return bool(step.effects) and (step.is_git or step.name == OWN_COMMIT)
+
+
+def _is_forced(step: Step) -> bool:
+    return any(isinstance(effect, MovesBranch) for effect in step.effects)
+
+
+class RefSteps:
+    """Changes ``refs`` by the steps that run in its checkout. Methods may raise `CheckoutError`.
+
+    ``has_succeeded``: may later steps rely on this one?
+    """
+
+    def __init__(self, refs: LineRefs, has_succeeded: Callable[[Step], bool] = lambda _: True) -> None:
+        self.refs = refs
+        self._has_succeeded = has_succeeded
+        self._before_bisection = UNKNOWN_REVISION
+        # What a soft reset or a squash has left for the next commit.
+        self._uncommitted = UNKNOWN_TIP
+
+    def apply(self, step: Step) -> None:
+        kinds = set(map(type, step.effects))
+        if step.name == OWN_COMMIT or (Commits in kinds and Rewrites not in kinds):
+            self._commit(step, amends=Rewinds in kinds)
+        elif step.is_git:
+            for effect in step.effects:
+                self._apply_to_names(step, effect)
+                self._apply_to_head(step, effect)
+
+    def _apply_to_names(self, step: Step, effect: Effect) -> None:
+        refs = self.refs
+        match effect:
+            case Keeps("", ref):  # Git may refuse, as in `git branch -d x || git branch -D x`
+                refs.set_ref(ref, refs.ref(ref), may_be_deleted=True)
+            case Keeps(revision, ref) if self._creates(step, ref):
+                refs.set_ref(ref, refs.find(revision))
+            case MovesBranch(branch, to):
+                refs.set_ref(LOCAL + refs.spelled_out(branch), refs.find(to) if to else None)
+            case MovesHead("rename", old, new):
+                self._rename(step, refs.current if old == "HEAD" else refs.spelled_out(old), new or UNKNOWN_REVISION)
+            case Pushes(remote, refspecs):
+                for refspec in refspecs or ("HEAD",):
+                    self._push(step, remote, refspec)
+
+    def _apply_to_head(self, step: Step, effect: Effect) -> None:
+        match effect:
+            case MovesHead():
+                self._move_head(step, effect)
+            case Rewinds():
+                self._reset(effect)
+            case Merges():
+                self._merge_or_pick(step, effect)
+            case Discards(pathspecs, source="commit") if pathspecs == EVERYTHING:
+                self._uncommitted = UNKNOWN_TIP
+            case GivesUp() if step.name.startswith("git bisect"):
+                self._switch(self._before_bisection)
+            case Rewrites() | Replays():
+                self._move_inexactly(self.refs.head, UNKNOWN_FILES)
+            case GivesUp() | Unknown():
+                self.refs.move_head(replace(self.refs.head, files=UNKNOWN_FILES))
+
+    def _creates(self, step: Step, ref: str) -> bool:
+        """Will the branch or tag be there? If the step runs at all, it fails only on a name that is taken."""
+        always_runs = not step.order.succeeded
+        return (always_runs and self.refs.ref(ref) is None) or self._has_succeeded(step)
+
+    def _rename(self, step: Step, old: str, new: str) -> None:
+        is_free = self.refs.ref(LOCAL + new) is None
+        if is_free or _is_forced(step) or self._has_succeeded(step):
+            self.refs.rename(old, new)
+
+    def _push(self, step: Step, remote: str, refspec: str) -> None:
+        refs = self.refs
+        source, _, destination = refspec.removeprefix("+").partition(":")
+        branch = (destination or source).removeprefix(LOCAL)
+        if branch in ("HEAD", "@"):
+            branch = refs.current
+        if not branch or "*" in branch or (source and not self._has_succeeded(step)):
+            return
+        if remote == ".":
+            ref = LOCAL + branch
+        elif remote:
+            ref = f"{FETCHED}{remote}/{branch}"
+        else:
+            ref = refs.present.push_ref(refs.present_name(branch)) or refs.present.fetched_ref(branch)
+        refs.set_ref(ref, refs.find(source) if source else None)
+
+    # ---- switches ----
+
+    def _move_head(self, step: Step, move: MovesHead) -> None:
+        refs = self.refs
+        match move.how:
+            case "switch" if move.target:
+                self._switch(move.target)
+            case "switch":
+                self._detach(refs.find(move.start))
+            case "new branch":
+                self._begin_branch(step, move.name or UNKNOWN_REVISION, move.target)
+            case "bisect":
+                if self._before_bisection == UNKNOWN_REVISION:
+                    self._before_bisection = refs.current or refs.head.commit
+                refs.check_out("", Tip(refs.head.commit, is_exact=False))
+            case "pull" | "rebase":
+                if move.replays:
+                    self._switch(move.replays[1])
+                self._update(step, move)
+
+    def _switch(self, target: str) -> None:
+        refs = self.refs
+        name = refs.spelled_out(target)
+        if name == UNKNOWN_REVISION:
+            self._lose_track()
+        elif refs.ref(LOCAL + name):
+            refs.check_out(name)
+        elif not refs.present.commit(name) and (fetched := refs.ref(refs.present.fetched_ref(name))):
+            refs.set_ref(LOCAL + name, fetched)
+            refs.check_out(name)
+        else:
+            self._detach(refs.find(name))
+
+    def _detach(self, tip: Tip) -> None:
+        if tip.commit:
+            self.refs.check_out("", tip)
+        else:
+            self._lose_track()
+
+    def _lose_track(self) -> None:
+        refs = self.refs
+        refs.check_out(refs.current, refs.head)
+        refs.is_certain = False
+
+    def _begin_branch(self, step: Step, name: str, start: str) -> None:
+        refs = self.refs
+        if _is_forced(step):  # -B has set it already
+            refs.check_out(name)
+            return
+        # A switch to another commit can also fail on an edited file.
+        is_created = self._creates(step, LOCAL + name) if start == "HEAD" else self._has_succeeded(step)
+        if is_created:
+            refs.set_ref(LOCAL + name, refs.find(start))
+            refs.check_out(name)
+        else:
+            self._lose_track()
+
+    # ---- commits ----
+
+    def _commit(self, step: Step, *, amends: bool) -> None:
+        if not self._has_succeeded(step):
+            return
+        head = self.refs.head
+        if not amends:
+            commit = head.child()
+        elif head.parent:
+            commit = head
+        else:
+            commit = self.refs.find("HEAD^").child().with_copy_of(head)
+        self.refs.move_head(replace(commit.with_copy_of(self._uncommitted), files=head.files))
+        self._uncommitted = UNKNOWN_TIP
+
+    def _reset(self, reset: Rewinds) -> None:
+        refs = self.refs
+        target = refs.find(reset.to)
+        if target == UNKNOWN_TIP:  # the branch may still have all its commits
+            target = replace(refs.head, files=UNKNOWN_FILES, is_exact=False)
+        if not reset.with_content:
+            self._uncommitted = self._uncommitted.with_copy_of(refs.head)
+            target = replace(target, files=refs.head.files)
+        refs.save_orig_head()
+        refs.move_head(target)
+
+    def _update(self, step: Step, move: MovesHead) -> None:
+        """Follow a pull or a rebase, by the last fetch. The branch's present commits stand for their copies."""
+        tip = self.refs.head
+        theirs = self.refs.find(move.brings.removeprefix("./"))
+        files = tip.files.with_merged(theirs.files)
+        if theirs.commit and self._has_succeeded(step):
+            tip = theirs if self._contains(theirs, tip) else tip.with_copy_of(theirs)
+        self.refs.save_orig_head()
+        self._move_inexactly(tip, files)
+
+    def _merge_or_pick(self, step: Step, merge: Merges) -> None:
+        tip = self.refs.head
+        files = tip.files.with_merged(self.refs.find(merge.brings).files)
+        if self._has_succeeded(step):
+            result = self._merged(merge) if merge.verb == "merge" else self._picked(merge)
+            if merge.commits:
+                tip = result
+            else:
+                self._uncommitted = self._uncommitted.with_copy_of(result)
+        if merge.verb == "merge":
+            self.refs.save_orig_head()
+        self._move_inexactly(tip, files)
+
+    def _merged(self, merge: Merges) -> Tip:
+        head = self.refs.head
+        incoming = []
+        for theirs in map(self.refs.find, merge.revisions):
+            if theirs.commit and not self._contains(head, theirs):
+                incoming.append(theirs)
+        if not incoming:
+            return head
+        if merge.may_fast_forward and len(incoming) == 1 and self._contains(incoming[0], head):
+            return incoming[0]
+        commit = head.child()
+        for theirs in incoming:
+            commit = commit.with_merged(theirs)
+        return commit
+
+    def _picked(self, pick: Merges) -> Tip:
+        """Add a commit for each one that is picked or reverted."""
+        refs = self.refs
+        tip = refs.head
+        commits = refs.present.listed(*map(refs.resolve, pick.revisions))
+        for _ in commits:
+            tip = tip.child()
+        if pick.verb == "revert" or not commits or not tip.contents:
+            return tip
+        # Only a pick of all that a branch has ahead makes that branch dispensable.
+        ahead = refs.present.listed(*commits, *(f"^{commit}" for commit in tip.contents))
+        if set(ahead) <= set(commits):
+            return replace(tip, copied=tip.copied.union(ahead))
+        return tip
+
+    def _contains(self, tip: Tip, other: Tip) -> bool:
+        """Is ``other`` in the history of ``tip``?"""
+        if not other.parent:
+            bases = (self.refs.present.merge_base(commit, other.commit) for commit in tip.ancestors)
+            return other.commit in bases
+        while tip.parent and tip is not other:
+            tip = tip.parent
+        return tip is other
+
+    def _move_inexactly(self, tip: Tip, files: Position) -> None:
+        self.refs.move_head(replace(tip, files=files, is_exact=False))
