@@ -12,9 +12,9 @@ from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 
 from synapse_git.history.lines.line_matching import indentation
-from synapse_git.languages import python_symbols
+from synapse_git.languages import python_names, python_symbols
 from synapse_git.languages.plain_text import PlainText
-from synapse_git.languages.source import Anchor, Mention, Role
+from synapse_git.languages.source import Anchor, Mention
 from synapse_git.languages.symbols import Declarations, Use
 
 _FILE_NAME = "<divided>"
@@ -22,11 +22,8 @@ _MAX_ERRORS = 20
 _STRING_OR_COMMENT = re.compile(
     rb'''"""(?:\\.|[^\\])*?"""|\'\'\'(?:\\.|[^\\])*?\'\'\'|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#[^\n]*''', re.DOTALL
 )
-_Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
+_WORD = re.compile(rb"\w+")
 _Operation = ast.BoolOp | ast.BinOp | ast.Compare | ast.IfExp | ast.Attribute | ast.Lambda
-_Function = ast.FunctionDef | ast.AsyncFunctionDef
-_Scope = _Function | ast.Lambda | _Comprehension
-_Nameless = ast.Constant | ast.expr_context | ast.operator | ast.cmpop
 
 
 class PythonSource(PlainText):
@@ -59,16 +56,20 @@ class PythonSource(PlainText):
         node = _innermost(self._tree, row + 1)
         if isinstance(node, ast.Constant | ast.JoinedStr):
             return Anchor(node.lineno - 1, "string")
-        if isinstance(node, _Operation | _Comprehension):  # its parts are no units
+        if isinstance(node, _Operation | python_names.Comprehension):  # its parts are no units
             return Anchor(row - 1, "expression")
         return plain
 
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
         if self._exact_tree is None:
             return self._mentions_by_tree_sitter(names)
-        return (mention for word in sorted(self._mentions.keys() & names) for mention in self._mentions[word])
+        return iter(python_names.mentions(self._exact_tree, set(names), self._rows_with(names)))
 
     def declarations(self) -> Declarations | None:
+        return self._declarations
+
+    @cached_property
+    def _declarations(self) -> Declarations | None:
         try:
             return python_symbols.declarations(self._tree, self.content) if self._tree else None
         except RecursionError:
@@ -97,28 +98,23 @@ class PythonSource(PlainText):
         return python_tree.in_older_syntax(self.content)
 
     def _mentions_by_tree_sitter(self, names: Collection[str]) -> Iterator[Mention]:
-        from synapse_git.languages import python_tree, python_tree_names, tree_source
+        from synapse_git.languages import python_tree, python_tree_names, tree_scopes, tree_source
 
         lines = self.content.split(b"\n")
         words = tree_source.WordIndex(python_tree.parse(self.content), self.content)
         for _, node in words.find(names):
-            yield from python_tree_names.mentions_at(node, lines[node.start_point[0]])
+            for mention in python_tree_names.mentions_at(node, lines[node.start_point[0]]):
+                # An error can swallow the end of a function, so only a text that parses has scopes.
+                yield mention._replace(scopes=tree_scopes.in_python(node)) if self._tree else mention
 
-    @cached_property
-    def _mentions(self) -> dict[str, list[Mention]]:
-        mentions: dict[str, list[Mention]] = {}
-        waiting: list[tuple[ast.AST, bool]] = [(self._tree, False)] if self._tree else []
-        while waiting:
-            node, is_local = waiting.pop()
-            for mention in _mentions_at(node, is_local=is_local):
-                mentions.setdefault(mention.name.partition("=")[0], []).append(mention)
-            if isinstance(node, ast.Name):
-                continue
-            is_local = is_local or isinstance(node, _Scope)
-            for child in ast.iter_child_nodes(node):
-                if not isinstance(child, _Nameless):  # they are a large part of the tree
-                    waiting.append((child, is_local))
-        return mentions
+    def _rows_with(self, names: Collection[str]) -> list[int]:
+        """The rows that may have one of ``names``. Python normalizes names that are not ASCII."""
+        words = {name.encode() for name in names}
+        rows = []
+        for row, line in enumerate(self.content.splitlines()):
+            if not line.isascii() or not words.isdisjoint(_WORD.findall(line)):
+                rows.append(row)
+        return rows
 
 
 def _parse(content: bytes) -> ast.Module | None:
@@ -160,58 +156,3 @@ def _innermost(node: ast.AST, line: int) -> ast.AST:
         elif child.lineno < line <= getattr(child, "end_lineno", 0):
             return child if isinstance(child, ast.JoinedStr) else _innermost(child, line)
     return node
-
-
-def _mentions_at(node: ast.AST, *, is_local: bool) -> Iterator[Mention]:
-    row = getattr(node, "lineno", 1) - 1
-    match node:
-        case ast.Name(id=name, ctx=ast.Load()):
-            yield Mention(name, Role.USES, row)
-        case ast.Name(id=name) | ast.ClassDef(name=name):
-            yield from _definition(name, row, is_local=is_local)
-        case ast.FunctionDef() | ast.AsyncFunctionDef():
-            yield from _definition(node.name, row, is_local=is_local)
-            yield from _keyword_parameters(node)
-        case ast.arg(arg=name) | ast.ExceptHandler(name=str(name)) | ast.MatchAs(name=str(name)):
-            yield Mention(name, Role.BINDS, row)
-        case ast.Attribute(attr=name, ctx=context):
-            yield from _member(node, name, is_read=isinstance(context, ast.Load))
-        case ast.Call(func=ast.Name(id=function) | ast.Attribute(attr=function)):
-            for keyword in node.keywords:
-                yield Mention(f"{keyword.arg}= of {function}", Role.REACHES, keyword.lineno - 1)
-        case ast.Import() | ast.ImportFrom():
-            yield from _imports(node, row)
-
-
-def _definition(name: str, row: int, *, is_local: bool) -> Iterator[Mention]:
-    yield Mention(name, Role.BINDS, row)
-    if not is_local:
-        yield Mention(name, Role.OFFERS, row)
-
-
-def _member(node: ast.Attribute, name: str, *, is_read: bool) -> Iterator[Mention]:
-    row = (node.end_lineno or 1) - 1
-    yield Mention(name, Role.REACHES if is_read else Role.OFFERS, row)
-    if is_read and isinstance(node.value, ast.Name):  # that may be a module
-        yield Mention(name, Role.IMPORTS, row, node.value.id)
-
-
-def _keyword_parameters(function: _Function) -> Iterator[Mention]:
-    """A parameter is a name of its function alone: many functions have a ``timeout``."""
-    for parameter in (*function.args.args, *function.args.kwonlyargs):
-        if function.args.kwarg is None:
-            yield Mention(f"{parameter.arg}= of {function.name}", Role.OFFERS, parameter.lineno - 1)
-
-
-def _imports(statement: ast.Import | ast.ImportFrom, row: int) -> Iterator[Mention]:
-    origin = (statement.module or "").split(".") if isinstance(statement, ast.ImportFrom) else []
-    for part in origin:
-        yield Mention(part, Role.LOADS, row)
-    for alias in statement.names:
-        parts, row = alias.name.split("."), alias.lineno - 1
-        yield Mention(alias.asname or parts[0], Role.BINDS, row)
-        for part in parts:
-            yield Mention(part, Role.LOADS, row)
-        if isinstance(statement, ast.ImportFrom):
-            spelled = python_symbols.origin(statement)
-            yield Mention(alias.name, Role.IMPORTS, row, origin[-1], spelled)

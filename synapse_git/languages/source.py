@@ -8,6 +8,9 @@ from typing import NamedTuple, Protocol
 
 from synapse_git.languages.symbols import Declarations, Use
 
+Scopes = tuple[tuple[int, int], ...]
+"""The scopes whose variables a place sees, outermost first, each by its row and column. Empty at the top level."""
+
 
 class Anchor(NamedTuple):
     """The line that gives another line its meaning. ``row``: 0-based, and -1 for the file itself.
@@ -55,6 +58,20 @@ class Mention(NamedTuple):
     row: int
     module: str = ""
     specifier: str = ""
+    scopes: Scopes = ()
+
+    def bindings(self, mentions: Iterable[Mention]) -> list[Mention]:
+        """Find what gives this use its value, among the ``mentions`` of its name in the same text."""
+        visible = []
+        for other in mentions:
+            if other.role is Role.BINDS and other.scopes == self.scopes[: len(other.scopes)]:
+                visible.append(other)
+        depth = max((len(binding.scopes) for binding in visible), default=0)
+        innermost = [binding for binding in visible if len(binding.scopes) == depth]
+        if depth < len(self.scopes):
+            return innermost
+        # Within one scope, code runs from the top down.
+        return [binding for binding in innermost if binding.row < self.row] or innermost
 
 
 class Source(Protocol):

@@ -11,7 +11,7 @@ from itertools import accumulate
 from tree_sitter import Language, Parser
 
 from synapse_git.history.lines.line_matching import indentation
-from synapse_git.languages import tree_declarations, tree_names, tree_uses
+from synapse_git.languages import tree_declarations, tree_names, tree_scopes, tree_uses
 from synapse_git.languages.source import Anchor, Mention
 from synapse_git.languages.symbols import Declarations, Use
 from synapse_git.languages.tree_nodes import Node
@@ -118,7 +118,9 @@ class TreeSource:
 
     def mentions(self, names: Collection[str]) -> Iterator[Mention]:
         for _, node in self._words.find(names):
-            yield from tree_names.mentions_at(node, self._module_name)
+            for mention in tree_names.mentions_at(node, self._module_name):
+                # An error can swallow the end of a block, so only a text that parses has scopes.
+                yield mention._replace(scopes=tree_scopes.around(node)) if self.is_valid else mention
 
     def declarations(self) -> Declarations | None:
         return self._declarations

@@ -9,6 +9,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.changes.dividing import members
 from synapse_git.changes.dividing.cuts import Cut, Tie, Version
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
@@ -50,9 +51,9 @@ def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Tie]:
     by_family = defaultdict[str, list[Cut]](list)
     for cut in cuts:
         by_family[parsers.family(cut.path)].append(cut)
-    for family, members in by_family.items():
+    for family, of_family in by_family.items():
         if family:
-            yield from _Family(members, imports, is_package_scoped=family in _PACKAGE_SCOPED).ties()
+            yield from _Family(of_family, imports, is_package_scoped=family in _PACKAGE_SCOPED).ties()
 
 
 def _read_imports(tree: WorkingTree, cuts: Sequence[Cut]) -> CutImports:
@@ -75,7 +76,7 @@ def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
         dropped = _dropped_words(cut) & all_added
         if len({*cut.paths}) > 1:
             suspects |= _module_words(cut)
-        for name, _ in _definitions(cut.whole, dropped) - _definitions(cut.result, dropped):
+        for name, *_ in _definitions(cut.whole, dropped) - _definitions(cut.result, dropped):
             suspects.add(_word_of(name))
         returning = (index for index in cut.result.indexes if cut.lines[index].removed_by)
         needed = words_at(cut, returning) & all_removed
@@ -84,9 +85,13 @@ def related(cuts: Iterable[Cut], others: Sequence[Cut]) -> list[Cut]:
     return [other for other in others if suspects & (added[other.path] | removed[other.path])]
 
 
-def _definitions(version: Version, words: set[str]) -> set[tuple[str, Role]]:
-    mentions = version.source.mentions(words) if version.path and words else ()
-    return {(mention.name, mention.role) for mention in mentions if mention.role in (*_DEFINING, Role.EXPORTS)}
+def _definitions(version: Version, words: set[str]) -> set[tuple[str, Role, int]]:
+    """Each definition of these words with its role and its depth."""
+    found = set()
+    for mention in version.source.mentions(words) if version.path and words else ():
+        if mention.role in (*_DEFINING, Role.EXPORTS):
+            found.add((mention.name, mention.role, len(mention.scopes)))
+    return found
 
 
 class _Family:
@@ -101,6 +106,7 @@ class _Family:
         self._suspects = set[str]().union(*self._brought.values())
         self._mentions: dict[int, dict[str, list[Mention]]] = {}
         self._lost_members: dict[str, _Lost | None] = {}
+        self._suppliers_of = cache(self._find_suppliers)
         self._by_module = defaultdict[str, list[Cut]](list)
         self._by_directory = defaultdict[str, list[Cut]](list)
         for cut in cuts:
@@ -122,9 +128,10 @@ class _Family:
                     yield tie
 
     def _first_tie(self, cut: Cut, uses: Iterable[Mention]) -> Tie | None:
-        found: dict[tuple[Role, str], _Lost | None] = {}
+        found: dict[object, _Lost | None] = {}
         for use in sorted(uses, key=lambda use: use.row):
-            key = use.role, use.specifier or use.module
+            # What a member means depends on what stands before it in its line.
+            key = use if use.role is Role.REACHES else use._replace(row=0)
             if key not in found:
                 found[key] = self._lost_definition(cut, use)
             lost, index = found[key], cut.result.indexes[use.row]
@@ -138,24 +145,71 @@ class _Family:
     def _lost_definition(self, cut: Cut, use: Mention) -> _Lost | None:
         match use.role:
             case Role.USES:
-                return self._lost_binding(cut, use.name)
-            case Role.REACHES if not _COMMON_MEMBERS.fullmatch(use.name):
-                return self._lost_member(use.name)
+                return self._lost_binding(cut, use)
+            case Role.REACHES if _COMMON_MEMBERS.fullmatch(use.name):
+                return self._lost_by_receiver(cut, use)
+            case Role.REACHES:
+                return self._lost_member(use.name) or self._lost_by_receiver(cut, use)
             case Role.IMPORTS:
                 return self._lost_import(cut, use)
             case Role.LOADS:
                 return self._lost_module(cut, use)
         return None
 
-    def _lost_binding(self, cut: Cut, name: str) -> _Lost | None:
-        if self._defines(cut.result, name, (Role.BINDS,)):
+    def _lost_binding(self, cut: Cut, use: Mention) -> _Lost | None:
+        bindings = self._bindings(cut.result, use)
+        lost = self._lost_variable(cut, use, bindings)
+        if bindings or not (self._is_package_scoped or _STAR_IMPORT.search(cut.result.content)):
+            return lost
+        if lost and not self._is_offered(use.name):
+            return lost
+        return self._lost_member(use.name) or self._lost_in(self._cuts, use.name, (Role.OFFERS,), only_top=True)
+
+    def _lost_variable(self, cut: Cut, use: Mention, bindings: set[int]) -> _Lost | None:
+        """Find the left-out line of the same file that ``use`` refers to. ``bindings``: what it gets in the result."""
+        index = cut.result.indexes[use.row]
+        if use.name not in self._dropped[cut.path]:
             return None
-        lost = self._lost_in([cut], name, (Role.BINDS,))
-        if not (self._is_package_scoped or _STAR_IMPORT.search(cut.result.content)):
-            return lost
-        if lost and not self._is_offered(name):
-            return lost
-        return self._lost_member(name)
+        origin = cut.whole if index in cut.whole.rows else cut.base
+        if index not in origin.rows:  # it is the earlier text of a line that was changed again
+            if bindings:
+                return None
+            return self._lost_at_top([cut], use.name) or self._lost_in([cut], use.name, (Role.BINDS,))
+        if not bindings <= origin.rows.keys():
+            return None  # the result has another version of the definition
+        for original in self._in(origin).get(use.name, ()):
+            if original.role is not Role.USES or original.row != origin.rows[index]:
+                continue
+            meant = self._bindings(origin, original)
+            if meant and not any(binding in cut.result.rows for binding in meant):
+                return _Lost(cut, min(meant), origin is cut.whole)
+        return None
+
+    def _bindings(self, version: Version, use: Mention) -> set[int]:
+        """The indexes of the lines that give ``use`` its value."""
+        return {version.indexes[binding.row] for binding in use.bindings(self._in(version)[use.name])}
+
+    def _lost_at_top(self, cuts: Sequence[Cut], name: str) -> _Lost | None:
+        """A left-out definition at the top level, for which no local variable and no method stands in."""
+        return self._lost_in(cuts, name, _DEFINING, only_top=True)
+
+    def _lost_by_receiver(self, cut: Cut, use: Mention) -> _Lost | None:
+        for supplier in self._suppliers_of(use.name):
+            index = members.lost_definition(cut, use, supplier)
+            if index is not None:
+                return _Lost(supplier, index, is_in_whole=True)
+        return None
+
+    def _find_suppliers(self, name: str) -> list[Cut]:
+        """The files in which a definition of the member ``name`` is left out."""
+        suppliers = []
+        for cut in self._cuts:
+            if name not in self._dropped[cut.path]:
+                continue
+            rows = [mention.row for mention in self._in(cut.whole).get(name, ()) if mention.role is Role.OFFERS]
+            if any(cut.whole.indexes[row] not in cut.result.rows for row in rows):
+                suppliers.append(cut)
+        return suppliers
 
     def _lost_import(self, cut: Cut, use: Mention) -> _Lost | None:
         suppliers = self._imports().suppliers(cut, use.specifier, use.name) if use.specifier else None
@@ -165,6 +219,8 @@ class _Family:
             for roles in (_DEFINING, (Role.EXPORTS,), (Role.OFFERS,)):
                 if lost := self._lost_in([supplier], use.name, roles):
                     return lost
+            if lost := self._lost_at_top([supplier], use.name):
+                return lost
         return None
 
     def _lost_by_file_name(self, cut: Cut, use: Mention) -> _Lost | None:
@@ -173,7 +229,7 @@ class _Family:
         if lost := self._lost_in(modules, use.name, _DEFINING) or self._lost_in(modules, use.name, (Role.EXPORTS,)):
             return lost
         inside = [other for other in self._by_directory[use.module] if other is not cut]
-        return self._lost_in([*modules, *inside], use.name, (Role.OFFERS,))
+        return self._lost_in([*modules, *inside], use.name, (Role.OFFERS,)) or self._lost_at_top(modules, use.name)
 
     def _lost_member(self, name: str) -> _Lost | None:
         """The search goes through all files, and has the same result for each that asks."""
@@ -191,15 +247,17 @@ class _Family:
         is_defined = any(self._defines(base, name, (Role.OFFERS,)) for base in bases)
         return None if is_used and not is_defined else lost
 
-    def _lost_in(self, cuts: Sequence[Cut], name: str, roles: Sequence[Role]) -> _Lost | None:
+    def _lost_in(
+        self, cuts: Sequence[Cut], name: str, roles: Sequence[Role], *, only_top: bool = False
+    ) -> _Lost | None:
         """A definition in one of ``cuts`` that is left out, unless one of their results still has the name."""
         for cut in cuts:
             if _word_of(name) not in self._dropped.get(cut.path, ()):
                 continue
             for version in (cut.whole, cut.base):
-                if definition := self._defines(version, name, roles):
+                if definition := self._defines(version, name, roles, only_top=only_top):
                     # Mostly the same file still has it, and then no other has to be parsed.
-                    if any(self._may_define(other.result, name, roles) for other in (cut, *cuts)):
+                    if any(self._may_define(other.result, name, roles, only_top=only_top) for other in (cut, *cuts)):
                         return None
                     index = version.indexes[definition.row]
                     if any(index in error for error in cut.result.errors):  # it is still there, but unreadable
@@ -227,13 +285,18 @@ class _Family:
     def _is_offered(self, name: str) -> bool:
         return any(self._may_define(cut.result, name, (Role.OFFERS,)) for cut in self._cuts)
 
-    def _may_define(self, version: Version, name: str, roles: Sequence[Role]) -> bool:
+    def _may_define(self, version: Version, name: str, roles: Sequence[Role], *, only_top: bool = False) -> bool:
         if not parsers.language(version.path) or not _has_word(version, name):
             return False
-        return bool(self._defines(version, name, roles)) or parsers.lacks_parser(version.path, version.content)
+        if self._defines(version, name, roles, only_top=only_top):
+            return True
+        return parsers.lacks_parser(version.path, version.content)
 
-    def _defines(self, version: Version, name: str, roles: Sequence[Role]) -> Mention | None:
-        return next((mention for mention in self._in(version).get(name, ()) if mention.role in roles), None)
+    def _defines(self, version: Version, name: str, roles: Sequence[Role], *, only_top: bool = False) -> Mention | None:
+        for mention in self._in(version).get(name, ()):
+            if mention.role in roles and not (only_top and mention.scopes):
+                return mention
+        return None
 
     def _in(self, version: Version) -> dict[str, list[Mention]]:
         if id(version) not in self._mentions:

@@ -70,7 +70,8 @@ class Cart(Base):
     names = set(re.findall(r"\w+", code))
     by_ast = parsers.source("a.py", code.encode())
     by_tree_sitter = parsers.source("a.py", f"{code}1 +* 2\n".encode())
-    assert set(by_tree_sitter.mentions(names)) == set(by_ast.mentions(names))
+    # A text with a syntax error has no scopes.
+    assert set(by_tree_sitter.mentions(names)) == {one._replace(scopes=()) for one in by_ast.mentions(names)}
 
 
 @pytest.mark.parametrize("content", [b"\0", b"x = '\xff'", b"a\rb\r(", b"class A[", b'"""', b"if x:\n", b"1 1\n" * 50])

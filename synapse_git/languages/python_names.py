@@ -1,0 +1,164 @@
+"""What a name does at each of its places in an `ast` tree, and in which scope."""
+
+from __future__ import annotations
+
+import ast
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.languages import python_symbols
+from synapse_git.languages.source import Mention, Role, Scopes
+
+Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+_Nameless = ast.Constant | ast.expr_context | ast.operator | ast.cmpop
+
+
+class _Nesting(NamedTuple):
+    """Where a node is. ``scopes``: those that it sees. ``is_local``: it is inside of a function.
+
+    ``inherited``: those that a function defined here sees, which leaves out a class body.
+    ``of_statement``: ``scopes`` without comprehensions. ``:=`` binds its name there.
+    """
+
+    scopes: Scopes = ()
+    inherited: Scopes = ()
+    of_statement: Scopes = ()
+    is_local: bool = False
+
+    def inside(self, node: ast.stmt | ast.expr) -> _Nesting:
+        scopes = (*self.inherited, (node.lineno - 1, node.col_offset))
+        if isinstance(node, ast.ClassDef):
+            return _Nesting(scopes, self.inherited, scopes, self.is_local)
+        if isinstance(node, Comprehension):
+            return _Nesting(scopes, scopes, self.of_statement, is_local=True)
+        return _Nesting(scopes, scopes, scopes, is_local=True)
+
+
+def mentions(tree: ast.Module, names: set[str], rows: Sequence[int]) -> list[Mention]:
+    """Find the places of ``names``. ``rows``: sorted, those that have one. Other statements are skipped."""
+    found = []
+    declared: dict[tuple[str, Scopes], ast.stmt] = {}
+    waiting: list[tuple[ast.AST, _Nesting]] = [(tree, _Nesting())]
+    while waiting:
+        node, nesting = waiting.pop()
+        if isinstance(node, ast.stmt) and not _has_any_row(node, rows):
+            continue
+        if isinstance(node, ast.Global | ast.Nonlocal):
+            for name in node.names:
+                declared[name, nesting.scopes] = node
+        for mention in _mentions_at(node, is_local=nesting.is_local):
+            if mention.name.partition("=")[0] in names:
+                found.append(mention._replace(scopes=nesting.scopes))
+        if not isinstance(node, ast.Name | ast.arg):
+            waiting += _children(node, nesting)
+    return [_as_declared(mention, declared.get((mention.name, mention.scopes))) for mention in found]
+
+
+def _has_any_row(statement: ast.stmt, rows: Sequence[int]) -> bool:
+    first = (getattr(statement, "decorator_list", None) or [statement])[0]
+    at = bisect_left(rows, first.lineno - 1)
+    return at < len(rows) and rows[at] < (statement.end_lineno or statement.lineno)
+
+
+def _as_declared(mention: Mention, declaration: ast.stmt | None) -> Mention:
+    """An assignment after ``global`` or ``nonlocal`` makes no variable of its own function."""
+    if declaration is None or mention.role is not Role.BINDS:
+        return mention
+    if isinstance(declaration, ast.Global):
+        return mention._replace(scopes=())
+    return mention._replace(role=Role.USES)
+
+
+def _children(node: ast.AST, outer: _Nesting) -> Iterator[tuple[ast.AST, _Nesting]]:
+    """Each child with the scope in which Python evaluates it."""
+    if isinstance(node, _Function | ast.Lambda | ast.ClassDef):
+        yield from _parts_of_definition(node, outer)
+    elif isinstance(node, Comprehension):
+        first, inner = node.generators[0], outer.inside(node)
+        yield first.iter, outer
+        for child in (first.target, *first.ifs, *ast.iter_child_nodes(node)):
+            if child is not first:
+                yield child, inner
+    elif isinstance(node, ast.NamedExpr):
+        yield node.target, outer._replace(scopes=outer.of_statement)
+        yield node.value, outer
+    elif isinstance(node, ast.AugAssign) and isinstance(node.target, ast.Name):
+        yield node.value, outer
+    else:
+        for child in ast.iter_child_nodes(node):
+            if not isinstance(child, _Nameless):  # they are a large part of the tree
+                yield child, outer
+
+
+def _parts_of_definition(
+    node: _Function | ast.Lambda | ast.ClassDef, outer: _Nesting
+) -> Iterator[tuple[ast.AST, _Nesting]]:
+    """Only the body and the parameters are inside. Decorators, bases, defaults and annotations are not."""
+    inner = outer.inside(node)
+    for child in ast.iter_child_nodes(node):
+        if isinstance(child, ast.arguments):
+            for part in ast.iter_child_nodes(child):
+                yield part, inner if isinstance(part, ast.arg) else outer
+                if isinstance(part, ast.arg) and part.annotation:
+                    yield part.annotation, outer
+        elif isinstance(child, ast.stmt) or isinstance(node, ast.Lambda):
+            yield child, inner
+        else:
+            yield child, outer
+
+
+def _mentions_at(node: ast.AST, *, is_local: bool) -> Iterator[Mention]:
+    row = getattr(node, "lineno", 1) - 1
+    match node:
+        case ast.Name(id=name, ctx=ast.Load() | ast.Del()) | ast.AugAssign(target=ast.Name(id=name)):
+            yield Mention(name, Role.USES, row)
+        case ast.Name(id=name) | ast.ClassDef(name=name):
+            yield from _definition(name, row, is_local=is_local)
+        case ast.FunctionDef() | ast.AsyncFunctionDef():
+            yield from _definition(node.name, row, is_local=is_local)
+            yield from _keyword_parameters(node)
+        case ast.arg(arg=name) | ast.ExceptHandler(name=str(name)) | ast.MatchAs(name=str(name)):
+            yield Mention(name, Role.BINDS, row)
+        case ast.Attribute(attr=name, ctx=context):
+            yield from _member(node, name, is_read=isinstance(context, ast.Load))
+        case ast.Call(func=ast.Name(id=function) | ast.Attribute(attr=function)):
+            for keyword in node.keywords:
+                yield Mention(f"{keyword.arg}= of {function}", Role.REACHES, keyword.lineno - 1)
+        case ast.Import() | ast.ImportFrom():
+            yield from _imports(node, row)
+
+
+def _definition(name: str, row: int, *, is_local: bool) -> Iterator[Mention]:
+    yield Mention(name, Role.BINDS, row)
+    if not is_local:
+        yield Mention(name, Role.OFFERS, row)
+
+
+def _member(node: ast.Attribute, name: str, *, is_read: bool) -> Iterator[Mention]:
+    row = (node.end_lineno or 1) - 1
+    yield Mention(name, Role.REACHES if is_read else Role.OFFERS, row)
+    if is_read and isinstance(node.value, ast.Name):  # that may be a module
+        yield Mention(name, Role.IMPORTS, row, node.value.id)
+
+
+def _keyword_parameters(function: _Function) -> Iterator[Mention]:
+    """A parameter is a name of its function alone: many functions have a ``timeout``."""
+    for parameter in (*function.args.args, *function.args.kwonlyargs):
+        if function.args.kwarg is None:
+            yield Mention(f"{parameter.arg}= of {function.name}", Role.OFFERS, parameter.lineno - 1)
+
+
+def _imports(statement: ast.Import | ast.ImportFrom, row: int) -> Iterator[Mention]:
+    origin = (statement.module or "").split(".") if isinstance(statement, ast.ImportFrom) else []
+    for part in origin:
+        yield Mention(part, Role.LOADS, row)
+    for alias in statement.names:
+        parts, row = alias.name.split("."), alias.lineno - 1
+        yield Mention(alias.asname or parts[0], Role.BINDS, row)
+        for part in parts:
+            yield Mention(part, Role.LOADS, row)
+        if isinstance(statement, ast.ImportFrom):
+            spelled = python_symbols.origin(statement)
+            yield Mention(alias.name, Role.IMPORTS, row, origin[-1], spelled)

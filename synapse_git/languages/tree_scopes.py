@@ -1,0 +1,68 @@
+"""The scopes around a name in a tree-sitter tree. In doubt, a variable gets the wider scope."""
+
+from __future__ import annotations
+
+import re
+
+from synapse_git.languages.source import Scopes
+from synapse_git.languages.tree_nodes import Node
+
+_FUNCTION = re.compile(
+    r"((generator_)?function|method|constructor)_(declaration|definition|item|expression|signature(_item)?|type|elem)|"
+    r"(arrow|generator)_function|func_literal|(lambda|closure)_expression"
+)
+_BLOCK = re.compile(
+    r"(statement_)?block|(for|for_in|enhanced_for)_statement|for_expression|catch_clause|match_arm|"
+    r"class_body|declaration_list"
+)
+_PYTHON_SCOPE = re.compile(r"(function|class)_definition|lambda|.*_comprehension|generator_expression")
+
+
+def around(name: Node) -> Scopes:
+    """List the scopes of a name in JavaScript, TypeScript, Go, Rust or Java."""
+    scopes = []
+    scope = name.enclosing(_is_function if _is_declared_by_var(name) else _is_scope)
+    while scope:
+        # The name of a function expression is known only inside of it.
+        if not _is_name_of(name, scope) or scope.type == "function_expression":
+            scopes.append(scope.start_point)
+        scope = scope.enclosing(_is_scope)
+    return tuple(reversed(scopes))
+
+
+def in_python(name: Node) -> Scopes:
+    """List the scopes of a name in Python, where a method does not see the body of its class."""
+    scopes: list[tuple[int, int]] = []
+    scope = name.enclosing(_is_python_scope)
+    while scope:
+        is_hidden = scope.type == "class_definition" and bool(scopes)
+        if not is_hidden and not _is_name_of(name, scope):
+            scopes.append(scope.start_point)
+        scope = scope.enclosing(_is_python_scope)
+    return tuple(reversed(scopes))
+
+
+def _is_name_of(name: Node, scope: Node) -> bool:
+    return name is scope.child_by_field_name("name") and scope.type != "enhanced_for_statement"
+
+
+def _is_declared_by_var(name: Node) -> bool:
+    """JavaScript's ``var`` declares a name for the whole function."""
+    while name.parent and name.parent.type.endswith("_pattern"):
+        name = name.parent
+    if name.prev_sibling:
+        return name.prev_sibling.type == "var"
+    declaration = name.parent and name.parent.parent
+    return declaration is not None and declaration.type == "variable_declaration"
+
+
+def _is_function(node: Node) -> bool:
+    return bool(_FUNCTION.fullmatch(node.type))
+
+
+def _is_scope(node: Node) -> bool:
+    return _is_function(node) or bool(_BLOCK.fullmatch(node.type))
+
+
+def _is_python_scope(node: Node) -> bool:
+    return bool(_PYTHON_SCOPE.fullmatch(node.type))
