@@ -1,4 +1,4 @@
-"""psutil's processes, for callers that ask for a name or a command line. Importing this module is slow."""
+"""psutil's processes, for callers that ask for a name, a command line or a start time. It is slow to import."""
 
 from __future__ import annotations
 
@@ -6,6 +6,10 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 import psutil
+
+# On macOS, psutil adds to every start time how far the clock has been corrected since its import. The kernel's value is
+# the right one to compare with the times of files and approvals. This turns the correction off; no public option does.
+psutil._psplatform.INIT_BOOT_TIME = 0  # type: ignore[attr-defined]
 
 
 class Entry(psutil.Process):

@@ -1,9 +1,11 @@
 """Looking up processes, through /proc and through psutil as on macOS."""
 
+import ast
 import os
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import psutil
 import pytest
@@ -90,3 +92,13 @@ def test_a_terminal_that_was_opened_after_the_first_look_up_is_found(without_pro
             until(lambda: processes.has_terminal(child.pid))
         finally:
             child.kill()
+
+
+def test_psutil_on_a_mac_does_not_shift_a_start_time_when_the_clock_is_corrected(without_proc):
+    source = (Path(psutil.__file__).parent / "_psosx.py").read_text()  # it cannot be imported on Linux
+    (function,) = [node for node in ast.parse(source).body if getattr(node, "name", "") == "adjust_proc_create_time"]
+    started_at = processes.started_at(os.getpid())
+    booted_at = psutil.boot_time()
+    module = {"INIT_BOOT_TIME": booted_at, **vars(psutil._psplatform), "boot_time": lambda: booted_at + 10}
+    exec(ast.unparse(function), module)
+    assert module["adjust_proc_create_time"](started_at) == started_at
