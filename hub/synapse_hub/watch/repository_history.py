@@ -20,7 +20,7 @@ from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.recorder import Cause, Change, Recorder
 from synapse_git.history.recovery import dropped_stashes, stash_losses
-from synapse_git.history.storage import selection
+from synapse_git.history.storage import selection, worktree_tips
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, checkout_ids, git, refs
 from synapse_git.repo.checkout import Checkout
@@ -265,6 +265,8 @@ class RepositoryHistory:
             reader = self._readers.setdefault(os.path.realpath(common_dir), GitObjects(common_dir))
             identity = checkout_ids.lookup(git_dir, "worktree")
             self._trees[root] = tree = identity and f"wt:{identity}"
+            if not self.store.worktree_at(root):
+                worktree_tips.record_moves(self.store)
             recorder = Recorder(self.store, self.store.worktree(root, tree), WorkingTree(root, git_dir, reader))
             self._checkouts[root] = WatchedCheckout(recorder, self)
             self.dormancy.forget(root, git_dir)

@@ -21,7 +21,7 @@ from synapse_git.history.recovery import beside, databases, moments
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.write_back import replacer_for, write_back
-from synapse_git.history.storage import legacy_versions, selection, versions
+from synapse_git.history.storage import legacy_versions, selection, versions, worktree_tips
 from synapse_git.history.storage.records import UNDO_CALL, Entry
 from synapse_git.history.storage.replacing import Replacer
 from synapse_git.history.storage.store import FileSet, HistoryError, Store
@@ -123,6 +123,7 @@ class Archive:
             return
         calls = Calls(self.store)
         calls.expire()
+        worktree_tips.record_moves(self.store)
         changed = self.store.worktrees_with_files()
         for one in self.store.worktrees():
             if one not in changed and not os.path.lexists(one.root):

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import files
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import refs
+from synapse_git.repo import checkout, refs
 
 _KIND = "worktree-tip-1"
 # Facts expire, so that of an idle worktree is written again this often.
@@ -57,9 +57,10 @@ def note(store: Store, root: str, git_dir: str, *, is_committing: bool = False) 
         tip = WorktreeTip(os.fsencode(root), os.fsencode(git_dir), os.fsencode(branch), commit, made_at, now)
         known = _decode(store.fact(_KIND, tip.key))
         is_same = known and (known.commit, known.raw_branch) == (commit, tip.raw_branch)
+        has_moved = known and known.raw_root != tip.raw_root
         if is_committing:
             tip = replace(tip, committing_at=now)
-        elif known and is_same and known.seen_at > now - _REFRESH_S:
+        elif known and is_same and not has_moved and known.seen_at > now - _REFRESH_S:
             return
         store.put_fact(_KIND, tip.key, msgspec.msgpack.encode(tip))
 
@@ -72,6 +73,19 @@ def recorded(store: Store) -> list[WorktreeTip]:
 
 def present(store: Store) -> list[WorktreeTip]:
     return [tip for tip in recorded(store) if not tip.is_removed()]
+
+
+def record_moves(store: Store) -> None:
+    """Give each worktree that Git has moved its new root in the history, so that its files do not count as lost."""
+    for tip in present(store):
+        old_root, git_dir = os.fsdecode(tip.raw_root), os.fsdecode(tip.raw_git_dir)
+        if os.path.lexists(f"{old_root}/.git"):
+            continue
+        with suppress(OSError):
+            root = os.path.realpath(checkout.linked(git_dir))
+            if root != old_root and (known := store.worktree_at(old_root)):
+                store.move_worktree(known.id, root)
+                note(store, root, git_dir)
 
 
 def renew(store: Store, now: float) -> None:

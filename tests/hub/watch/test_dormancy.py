@@ -216,7 +216,7 @@ def test_status_folds_only_the_worktrees_without_work(box, repo):
     shown = box.done("synapse-git", "status")
     assert "\n2 dormant worktrees, 1 with unmerged commits" in shown and "synapse-git tidy" in shown
     assert "\nedited " in shown and "\nclean " not in shown
-    assert "\nclean " in box.done("synapse-git", "status", "-v")
+    assert "\nclean (dormant)" in box.done("synapse-git", "status", "-v")
     assert "clean (here)" in box.done("synapse-git", "status", cwd=roots[0])
 
 
@@ -227,3 +227,27 @@ def test_the_hub_has_one_inotify_instance(box, repo):
     SimulatedAgent.started(box).run("touch notes")
     descriptors = Path(f"/proc/{box.hub_pid()}/fd")
     assert box.run("ls", "-l", descriptors).out.count("anon_inode:inotify") == 1
+
+
+@pytest.mark.parametrize("old_place_is_seen_first", [False, True])
+def test_a_moved_worktree_keeps_its_history_and_loses_nothing(box, place, history, old_place_is_seen_first):
+    box.done("git", "worktree", "add", "-q", "../first")
+    box.write("src/a.py", "by hand\n", cwd=place.parent / "first")
+    assert awake(history) == {"first"}
+    for old_name, name in (("first", "second"), ("second", "third")):
+        watched = history.started(str(place.parent / old_name))
+        box.done("git", "worktree", "move", f"../{old_name}", f"../{name}")
+        if old_place_is_seen_first:
+            watched.sync()
+        assert awake(history) == {name}
+        assert history.store.worktree_at(str(place.parent / name)).id == watched.recorder.id
+        assert len(history.store.latest_entries_of(watched.recorder.id, "src/a.py", 5)) == 1
+
+
+def test_scans_begin_when_the_events_fail_later_on(box, place, history, monkeypatch):
+    monkeypatch.setattr("synapse_hub.watch.watched_checkout.DEGRADED_SCAN_EVERY_S", 0.1)
+    awake(history)
+    watched = history.started(str(place))
+    watched._events.problem = "the limit of watches is reached"
+    box.write("src/a.py", "by hand\n")
+    until(lambda: copy_of(history.store, place, "src/a.py") == b"by hand\n")
