@@ -63,9 +63,9 @@ def test_a_holder_hears_of_a_claim_that_was_refused_for_its_sake(rig: Rig) -> No
     rig.reason(take("t2", "ben", ("src/a", "docs/x")))
     assert told(rig, "ana") == [
         "ben was refused a claim of src/a, docs/x, which overlaps your claim for task t1. When you are done: "
-        "synapse-git release -t t1, or hand it over: synapse-git handoff ben -t t1"
+        "synapse-git release --agent ana -t t1, or hand it over: synapse-git handoff ben -t t1 --agent ana"
     ]
-    assert "synapse-git release -t 'my docs'" in told(rig, "cyd")[0] and told(rig, "ben") == []
+    assert "synapse-git release --agent cyd -t 'my docs'" in told(rig, "cyd")[0] and told(rig, "ben") == []
     rig.reason(take("t1", "dee", ("elsewhere",)))
     assert told(rig, "ana")[1].startswith("dee was refused the task itself, which you hold for task t1.")
 

@@ -71,6 +71,8 @@ def _remember(ctx: click.Context, param: click.Parameter, value: Any) -> None:
         setattr(ctx.find_root().obj, param.name, value)
 
 
+_TYPO_SIMILARITY = 0.65
+
 EVERYWHERE = tuple(
     click.Option(names, help=told, expose_value=False, is_eager=True, callback=_remember, **settings)
     for names, told, settings in (
@@ -105,7 +107,22 @@ class Command(click.Command):
             return super().parse_args(ctx, args)
         except click.UsageError as wrong:
             wrong.ctx = wrong.ctx or ctx  # whose help is meant, which click's parser does not always say
+            if isinstance(wrong, click.NoSuchOption) and wrong.possibilities:
+                raise _with_near_options(wrong) from None
             raise
+
+
+def _with_near_options(wrong: click.NoSuchOption) -> click.NoSuchOption:
+    """Keep only the suggestions that a typo explains. click counts the dashes, so --reason is like --json to it."""
+    from difflib import SequenceMatcher
+
+    typed = wrong.option_name.lstrip("-")
+    near = []
+    for option in wrong.possibilities or ():
+        name = option.lstrip("-")
+        if typed in name or name in typed or SequenceMatcher(a=typed, b=name).ratio() >= _TYPO_SIMILARITY:
+            near.append(option)
+    return click.NoSuchOption(wrong.option_name, possibilities=near, ctx=wrong.ctx)
 
 
 class Group(click.Group):
