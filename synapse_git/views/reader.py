@@ -43,7 +43,3 @@ class Reader(NamedTuple):
         """``your work``, ``work of claude-1 and you``."""
         shown = [self.name(name) for name in sorted(names, key=self.is_person)]
         return "your work" if shown == ["you"] else f"work of {' and '.join(shown)}"
-
-    def quote(self, text: str) -> str:
-        """Of a refusal, which was written for an agent."""
-        return text if self.is_agent else texts.for_person(text)

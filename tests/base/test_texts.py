@@ -40,3 +40,9 @@ def test_a_time_of_the_hub_moves_with_a_reset_clock_but_not_with_a_slow_reply(mo
         patch.setattr(time, "time", lambda: replied_at + elapsed_s)
         patch.setattr(time, "localtime", lambda at=replied_at: localtime(at))
         assert texts.hub_moment(sent_at, replied_at) == shown
+
+
+def test_a_reason_code_splits_no_name_and_follows_no_command():
+    assert texts.with_code("a.py is not claimed", "NOT_HELD") == "a.py is not claimed (NOT_HELD)"
+    text = "docs/1. Intro.md is not claimed. Run: synapse-git claim docs"
+    assert texts.with_code(text, "NOT_HELD") == f"(NOT_HELD) {text}"

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from synapse_git.base import texts
-
 MAX_WAYS = 3
 
 
@@ -19,7 +17,7 @@ class WayToApproval(NamedTuple):
 class Explanation(NamedTuple):
     """A refusal in its parts: the reason, then at most `MAX_WAYS` ways on, best first.
 
-    ``details``: further lines of the reason. ``code``: the reason code, which follows the first sentence.
+    ``details``: further lines of the reason. ``code``: the reason code, which follows the reason.
     ``ways``: what the agent can do by itself. ``holder_ways``: how to reach, await or succeed the holder.
     ``notes``: the last lines, which offer nothing.
     """
@@ -38,7 +36,7 @@ class Explanation(NamedTuple):
 
     def headline(self) -> str:
         """The reason with its code."""
-        return texts.with_code(self.reason, self.code)
+        return f"{self.reason} ({self.code})" if self.code else self.reason
 
     def best_ways(self) -> list[str]:
         """Choose the ways to show. The way to an approval and the best way to the holder always have a place."""

@@ -277,7 +277,7 @@ class Actions:
         lines = [Text(f"In {texts.said(call.directory, most=None)}:")]
         for line in call.command.split("\n"):
             lines.append(Text(f"  | {texts.said(line, most=None)}", "bold"))
-        for line in texts.for_person(call.reason).split("\n"):
+        for line in call.reason.split("\n"):
             lines.append(Text(texts.said(line, most=None)))
         if not self._dialogs.confirm("Allow it once?", Panel(f"{agent} wants to run", lines)):
             return "Not allowed"

@@ -45,7 +45,7 @@ def _addressed(event: Event, reader: Reader) -> Event:
     if event.get("kind") == "work_lost":
         addressed |= {"agent": reader.name(event["agent"]), "work": reader.work_of(event["owners"])}
     if event.get("kind") == "guard_denial" or event.get("action") == "allowed":
-        addressed |= {"reason_text": reader.quote(event.get("reason_text", "")), "person": reader.name("")}
+        addressed |= {"reason_text": event.get("reason_text", ""), "person": reader.name("")}
     return addressed
 
 

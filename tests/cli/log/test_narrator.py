@@ -79,7 +79,7 @@ def test_a_wait_in_the_landing_queue_is_no_refusal():
 def test_each_refusal_is_told_once():
     why = "git reset would take away a (claude-1), b (the user's edit)"
     call = [refused(0, "claude-2"), refused(0.1, "claude-2", why)]
-    line = 'claude-2 was refused: "git reset would take away a (claude-1), b (your edit)"'
+    line = f'claude-2 was refused: "{why}"'
     assert told(*call) == [line]
     assert len(told(*call, amends=False)) == 1
     assert told(*call, refused(30, "claude-2", why)) == [f"{line} (2 times)"]

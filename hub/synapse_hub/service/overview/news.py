@@ -38,9 +38,9 @@ def news(event: Event, reader: Reader) -> News | None:
         case GuardDenied(moved=False, action="push"):  # where the policy is to warn, it went on
             kind, text = "conflict", f"wanted to push {_what(event)}: {_holders(event, reader, 'is')} working on it"
         case GuardDenied(action=refusals.DECLINED):
-            kind, text = "refused", f"asked you, and was declined: “{reader.quote(event.reason_text)}”"
+            kind, text = "refused", f"asked you, and was declined: “{event.reason_text}”"
         case GuardDenied() if event.reason_text:
-            kind, text = "refused", f"{was} refused: “{reader.quote(event.reason_text)}”"
+            kind, text = "refused", f"{was} refused: “{event.reason_text}”"
         case ClaimDenied() | GuardDenied(moved=False) if not _is_in_lock_queue(event):
             kind, text = "refused", _held_up(event, reader, was)
         case GuardOverridden():
@@ -70,7 +70,7 @@ def news(event: Event, reader: Reader) -> News | None:
 
 def _let_through(event: GuardOverridden, reader: Reader) -> str:
     if event.action == "allowed":
-        return f"was allowed by you: “{reader.quote(texts.said(event.reason_text))}”"
+        return f"was allowed by you: “{texts.said(event.reason_text)}”"
     if cause := unchecked_changes.cause(event.reason_text):
         return f"changed {_what(event)} unchecked: {cause}"
     held = f", although {_holders(event, reader, 'is')} working on it" if event.holders else ""

@@ -66,7 +66,7 @@ def chat(box, repo):
 def test_the_word_covers_what_was_shown_and_one_retry(box, repo, chat):
     assert "type just `allow`" in chat.run(RESET)
     shown = chat.read_and_answer("Yes, allow")
-    assert f"$ {RESET}" in shown and "your uncommitted edits in src/a.py" in shown
+    assert f"$ {RESET}" in shown and "the user's uncommitted edits in src/a.py" in shown
     assert chat.run("git checkout -- .")
     lock = box.write(".git/index.lock", "")
     assert "index.lock" in chat.run(RESET)
