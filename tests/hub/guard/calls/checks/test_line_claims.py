@@ -2,6 +2,7 @@
 
 import pytest
 
+from synapse_git.repo.settings import SHARE
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
 
@@ -101,17 +102,31 @@ def test_an_agent_is_not_told_to_wait_for_the_commit_of_an_idle_one(box, pair):
     )
 
 
-def test_a_released_file_passes_on_and_its_old_holders_lines_are_free(box, pair):
+def test_a_released_file_passes_on_and_its_old_holders_lines_stay_protected(box, pair):
     one, two = pair
     two.edit(FILE, "line(9)\n", "by two\n")
     assert one.run(f"synapse-git release {FILE}").ok
     until(lambda: holders(box) == ["claude-2"])
     assert "SCOPE_CONFLICT" in one.edit(FILE, "by two\n", "", check=False).refusal
-    assert two.edit(FILE, "send(body)\n", "").ok
+    assert "claude-1 is working" in two.edit(FILE, "send(body)\n", "", check=False).refusal
 
     assert two.run(f"synapse-git claim {FILE} -t mine").ok
     for old in ("by two\n", "line(4)\n"):
         assert "held by claude-2" in one.edit(FILE, old, "", check=False).refusal
+
+
+@pytest.mark.parametrize("is_exclusive", [False, True])
+def test_a_release_frees_the_file_but_not_the_uncommitted_lines(box, pair, is_exclusive):
+    one, two = pair
+    if is_exclusive:
+        box.done("git", "config", SHARE.key, f"!{FILE}")
+        assert two.edit(FILE, "line(9)\n", "by two\n", check=False).refusal
+    one.run("synapse-git release --all")
+    for free_line in ("line(9)\n", "line(11)\n"):  # the first edit claims the file
+        assert "claude-1" in two.edit(FILE, "send(body)\n", "line(2)\n", check=False).refusal
+        assert "claude-1" in two.write(FILE, COMMITTED, check=False).refusal
+        assert "claude-1" in two.dry_run(f"sed -i /send/d {FILE}").refusal
+        assert two.edit(FILE, free_line, "by two\n").ok
 
 
 def test_a_rename_is_told_once_and_a_rewrite_waits_until_the_holder_is_idle(box, pair):
