@@ -7,11 +7,12 @@ import threading
 import time
 from contextlib import suppress
 
-from synapse_git.base import texts
+from synapse_git.base import hub_process, texts
 from synapse_git.base.errors import Refused, SynapseError
 from synapse_git.client import hub_client
 from synapse_git.client.caller import Caller
 from synapse_git.client.claim_document import Claim, ClaimReply
+from synapse_git.repo.checkout import read_projects
 
 _POLL_S = 2.0
 _EXTENSIONS_PER_LEASE = 6
@@ -66,13 +67,16 @@ class RunLease:
         ``failure``: why the task is unfinished, which keeps its checkpoint; '' for success. Spec: INV-CR-3
         """
         self._released.set()
-        body = self._task | {"force": True, "reason_text": failure} if failure else self._task
+        body = self._task | {"force": True, "reason_text": failure} if failure else dict(self._task)
         give_up_at, is_retry = time.monotonic() + _RELEASE_TIMEOUT_S, False
         while True:
             try:
                 self._caller.command("/v2/release", body)
             except SynapseError as error:
-                if error.reason == "NOT_HELD":
+                if isinstance(error, Refused) and self._has_moved(str(body["namespace"])):
+                    body["namespace"] = self._task["namespace"]
+                    continue
+                if error.reason == "NOT_HELD" or self._has_left_team(error):
                     if not is_retry:  # otherwise the request without an answer may have released it
                         self._is_taken = True
                     return True
@@ -106,12 +110,26 @@ class RunLease:
                 return True
         return False
 
+    def _has_moved(self, namespace: str) -> bool:
+        """Is the claim still held, but no longer in ``namespace``?"""
+        with suppress(SynapseError):
+            return self._is_listed() and self._task["namespace"] != namespace
+        return False
+
+    def _has_left_team(self, error: SynapseError) -> bool:
+        """Tell a team that this machine has left from one whose settings are only broken."""
+        if error.reason != "UNGOVERNED":
+            return False
+        teams = read_projects(hub_process.state_dir(self._caller.hub))
+        return all(team.namespace != self._task["namespace"] for team in teams)
+
     def _extend(self) -> None:
         asked_at = time.time()
         try:
             claim = self._caller.command("/v2/claim", self._task).claim
         except Refused as refused:
-            if refused.reason in _LOST and not self._released.is_set():
+            is_lost = refused.reason in _LOST or self._has_left_team(refused)
+            if is_lost and not self._has_moved(self._task["namespace"]) and not self._released.is_set():
                 self._is_taken = True
             return
         self._extend_at = math.inf

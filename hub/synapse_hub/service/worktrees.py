@@ -18,7 +18,7 @@ from synapse_hub.core.events import ForeignEditSeen, WorktreeRegistered
 from synapse_hub.core.state import State
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams.namespace_change import relocate
+from synapse_hub.service.teams.relocation import relocate
 from synapse_hub.writer import Answered
 
 GUARD = "guard"
@@ -28,10 +28,11 @@ WATCHER = "watcher"
 async def enter(services: Services, command: RegisterWorktree) -> tuple[Answered, dict[str, Any]]:
     """Have the worktree listed, and what is held in it go on in the project that it belongs to.
 
-    Returns the writer's answer, and `{moved, stayed, why}`.
+    Returns the writer's answer, and `{moved, stayed, ended, why}`.
     """
-    answered = await services.transact(command)
-    return answered, await relocate(services, command.worktree, command.namespace)
+    # The claims move first: a client that finds the worktree registered goes on to claim in the new project.
+    relocated = await relocate(services, command)
+    return await services.transact(command), relocated
 
 
 def document(services: Services, state: State, worktree: str, now: float) -> Registered:

@@ -70,7 +70,7 @@ def test_what_cannot_go_along_stays_and_says_why(tmp_path: Path, where: str) -> 
             assert (await there.claim("theirs", path, agent="cy"))["reason"] == "SCOPE_CONFLICT"
         await holds(here, "more", "src/b.py")
         here.knows_of(NAMESPACE, Namespace(owner="gone"))
-        assert (await registers(here, "acme/none"))["stayed"] == ["more"]
+        assert (await registers(here, "acme/none"))["stayed"] == ["login", "words", "more"]
 
     play(tmp_path, turn)
 

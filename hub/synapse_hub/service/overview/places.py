@@ -88,7 +88,7 @@ class Places:
 
     def _shown_in(self, claim: Claim) -> TreeKey:
         """A shared claim is shown under the worktree in which it was typed, if that is on this machine."""
-        if claim.origin in self._state.worktrees and not self._details.of(claim.origin).gone:
+        if not claim.worktree and claim.origin in self._state.worktrees and not self._details.of(claim.origin).gone:
             return ("", claim.origin)
         return claim.tree
 

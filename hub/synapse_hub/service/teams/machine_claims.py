@@ -50,6 +50,8 @@ class MachineClaims:
         self._records = {record.claim.key: record for record in stored}
         self._saved = self._records
         self._saving = asyncio.Lock()
+        # Held while claims move to another namespace.
+        self.moving = asyncio.Lock()
         # Requests that are under way, each with the monotonic time until which hooks wait for it.
         self._sending: dict[TaskKey, tuple[asyncio.Task[None], float]] = {}
         self._subscribers: list[Callable[[Claim], None]] = []
@@ -117,6 +119,15 @@ class MachineClaims:
         state, now = self.state(), self._hub.now()
         trees = [tree for tree in state.trees if tree[1] == NAMES_TREE]
         return [claim for tree in trees for claim in state.live_in(tree, now) if self._is_own(claim)]
+
+    def project_wide(self) -> list[Claim]:
+        """The claims that count in a whole namespace: shared ones, names and locks."""
+        trees = sorted(tree for tree in self.state().trees if tree[0])
+        return [claim for tree in trees for claim in self._own_in(tree) if not claim.revoked]
+
+    def taken_in(self, claim: Claim) -> list[str]:
+        """The worktrees whose work a team's claim is about. There are none for ``claim --shared``."""
+        return [*self._record_of(claim).origins]
 
     def worktrees(self) -> set[str]:
         """The checkouts in which anything is claimed."""

@@ -3,25 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
 
 import msgspec
 
 from synapse_git.base import texts
-from synapse_git.base.constants import HUB_AGENT
 from synapse_git.repo.checkout import canonical
 from synapse_git.views.replies.teams import Left, Removed, Started
 from synapse_hub import hub_config
-from synapse_hub.core.claim import Claim, peer_of
-from synapse_hub.core.commands import RecordEvent, ReleaseClaim
+from synapse_hub.core.claim import peer_of
+from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, Namespace, Place
 from synapse_hub.service.services import Services
 from synapse_hub.service.teams import team_admission
-from synapse_hub.service.teams.namespace_change import convert
+from synapse_hub.service.teams.namespace_change import convert, take_away, tell_of_end
 from synapse_hub.team import dismissal, joining
 from synapse_hub.team.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 
@@ -152,14 +149,19 @@ async def leave(services: Services, namespace: str) -> Left:
     if entry is None and known is None:
         raise Rejected("INVALID_REQUEST", f"this hub is not a member of {namespace}", "See: synapse-git team status")
     owners = [entry.owner] if entry and entry.owner != me else known.contested_by if known else ()
+    forwarded = [claim for claim in services.claims.forwarded() if claim.namespace == namespace]
     # Notify the owners first: their addresses and keys are about to be deleted.
     told = [await _tell_of_leaving(services, owner, namespace) for owner in owners]
-    ended = [claim.task_id for _, claim in services.leases.own(services.hub.now()) if claim.namespace == namespace]
     async with services.team.lock:
         await services.change_team(joining.without(services.team.settings, namespace))
         await _free(services, namespace)
     held = [claim for claim in services.hub.state.claims.values() if claim.namespace == namespace]
-    ended += await _take_away(services, held, f"{me} left the team of {namespace}")
+    services.waiters.interrupt(namespace)
+    reason = f"{me} left the team of {namespace}"
+    ended = await take_away(services, held, reason)
+    for claim in forwarded:
+        await tell_of_end(services, claim, reason)
+        ended.append(claim.task_id)
     return Left(namespace=namespace, owner=", ".join(owners), told=all(told), ended=sorted(ended), id=me)
 
 
@@ -190,24 +192,11 @@ async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) 
         await services.change_team(joining.without(services.team.settings, namespace, hub))
     claims = () if former else services.hub.state.claims.values()
     held = [claim for claim in claims if claim.namespace == namespace and peer_of(claim.principal) == hub]
-    released = await _take_away(
-        services, held, f"{hub} left the team" if leaves else f"{hub} was removed from the team"
-    )
+    released = await take_away(services, held, f"{hub} left the team" if leaves else f"{hub} was removed from the team")
     if leaves:
         # End any dispute about ownership now: a former peer cannot withdraw its assertion later.
         await services.transact(RecordEvent(OwnershipSettled(at=0.0, namespace=namespace, by=hub)))
     return Removed(released, revoked)
-
-
-async def _take_away(services: Services, held: Sequence[Claim], reason: str) -> list[str]:
-    """End claims, and tell their holders why. Returned are the tasks that have ended."""
-    ended = []
-    for claim in held:
-        task: dict[str, Any] = {"agent": HUB_AGENT, "namespace": claim.namespace, "task_id": claim.task_id}
-        answered = await services.transact(ReleaseClaim(**task, force=True, reason_text=reason))
-        if not isinstance(answered.outcome, Refusal):
-            ended.append(claim.task_id)
-    return ended
 
 
 async def _free(services: Services, namespace: str) -> None:

@@ -10,6 +10,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.admin.team.common import init_command
 from synapse_git.cli.common import output, worktree_setup
 from synapse_git.cli.common.context import Context
+from synapse_git.client import hub_client
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views.replies.teams import NamespaceStatus
@@ -55,11 +56,26 @@ def note_remotes(namespace: str, before: NamespaceStatus | None, given: Sequence
         )
 
 
+def _register_claimed(context: Context, namespace: str) -> None:
+    """Register the team's checkouts in which something is claimed, so that those claims move into the team."""
+    claimed = {claim.get("origin", claim["worktree"]) for claim in hub_client.claims(context.hub)}
+    here = context.checkout_if_any
+    for known in context.query("/v2/worktrees").document["worktrees"]:
+        if known["worktree"] not in claimed:
+            continue
+        with suppress(CheckoutError):  # it was deleted
+            found = checkout.find(repo_paths.from_wire(known["root"]), context.env)
+            is_current = here is not None and here.outer.tree() and here.outer.common_dir == found.common_dir
+            if not is_current and found.namespace() == namespace:
+                worktree_setup.registry(context).register(found)
+
+
 def register_current(context: Context, namespace: str, *, is_expected: bool = True) -> Checkout | None:
-    """Tell the hub that the current repository belongs to the team, and return it.
+    """Tell the hub which repositories belong to the team, and return the current one if it does.
 
     If it does not, and ``is_expected`` to, tell the user.
     """
+    _register_claimed(context, namespace)
     here = context.checkout_if_any
     if here is None:
         return None

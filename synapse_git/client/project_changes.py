@@ -1,0 +1,50 @@
+"""Let a command that waits follow its checkout into another project, as when the machine joins or leaves a team."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from synapse_git.base.errors import CheckoutError
+from synapse_git.client.worktree_registry import WorktreeRegistry
+from synapse_git.repo import checkout
+
+if TYPE_CHECKING:
+    from synapse_git.client.caller import Caller
+
+
+class CurrentProject:
+    """The project of the caller's checkout, as of the last `refresh`.
+
+    ``shares``: its claims count in all worktrees.
+    """
+
+    def __init__(self, caller: Caller, say: Callable[[str], None]) -> None:
+        self._caller = caller
+        self._say = say
+        self.namespace = caller.checkout.namespace()
+        self.shares = caller.checkout.shares()
+
+    def has_changed(self) -> bool:
+        """Do the checkout's settings and this machine's teams now give another project?"""
+        try:
+            here = self._reopen()
+            return (here.namespace(), here.shares()) != (self.namespace, self.shares)
+        except CheckoutError:  # the checkout was moved or deleted, which changes no project
+            return False
+
+    def _reopen(self) -> checkout.Checkout:
+        return checkout.find(self._caller.checkout.root, self._caller.env)
+
+    def refresh(self) -> bool:
+        """Take up a change of the project, and tell whether there was one.
+
+        The holders' claims have moved there before this returns. Raises: SynapseError.
+        """
+        if not self.has_changed():
+            return False
+        here = self._reopen()
+        layers = ["guard"] if here.outer.guarded() else []
+        WorktreeRegistry(self._caller, lambda _: layers, self._say).register(here)
+        self.namespace, self.shares = here.namespace(), here.shares()
+        return True

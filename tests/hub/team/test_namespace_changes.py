@@ -1,0 +1,175 @@
+"""Every kind of claim through every change of project: it still excludes, or its holder is told and fenced out."""
+
+import subprocess
+from contextlib import ExitStack
+
+import pytest
+
+from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
+from tests.support.waiting import until
+
+PATIENCE_S = 60
+# By task, what `claim` is given.
+TYPED = {"plain": ["plain"], "shared": ["shared", "--shared"], "name": ["--name", "issue-214"]}
+# What the commands hold, and the claim that meets it.
+COMMANDS = {
+    "run": (["run", "-t", "run", "job", "--shared"], ["job", "--shared"]),
+    "lock": (["with", "test-db"], ["--name", "test-db"]),
+}
+WANTED = TYPED | {kind: wanted for kind, (_, wanted) in COMMANDS.items()}
+
+
+class Machine:
+    """A host on which ana holds one claim of each kind, and bob waits for the typed ones."""
+
+    def __init__(self, host, stack):
+        self.host = host
+        self._stack = stack
+        self.commands = {}
+        self.waiters = {}
+        for task, words in TYPED.items():
+            host.done("synapse-git", "claim", *words, "-t", task, agent="ana")
+            self.waiters[task] = self._start("claim", *words, "-t", f"next-{task}", "--wait", "5m", "--agent", "bob")
+        host.done("synapse-git", "checkpoint", "-t", "shared", "--data", '"half"', agent="ana")
+        for kind, (words, _) in COMMANDS.items():
+            self.commands[kind] = self._start(*words, "--agent", "ana", "--", "sh", "-c", "echo began; exec cat")
+        for command in self.commands.values():
+            assert command.stdout.readline() == "began\n"
+        for waiter in self.waiters.values():
+            assert "waiting" in waiter.stderr.readline()
+
+    def _start(self, *words):
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+        process = subprocess.Popen(["synapse-git", *words], cwd=self.host.cwd, env=self.host.env, text=True, **pipes)
+        self._stack.enter_context(process)
+        self._stack.callback(process.terminate)
+        return process
+
+    def check_held(self, *others):
+        """Nobody gets any of it, here or on the ``others``."""
+        for host in (*others, self.host):
+            assert holders(host, WANTED) == dict.fromkeys(WANTED, "ana")
+        assert self.host.synapse("renew", "-t", "shared", "--json", agent="ana").json()["checkpoint"] == "half"
+        for process in (*self.waiters.values(), *self.commands.values()):
+            assert process.poll() is None, process.communicate()
+
+    def finish(self):
+        """The holders end in the usual way, and the waiters follow them."""
+        for command in self.commands.values():
+            _, said = command.communicate("", timeout=PATIENCE_S)
+            assert command.returncode == 0 and "lost" not in said, said
+        for task in TYPED:
+            self.host.done("synapse-git", "release", "-t", task, agent="ana")
+        self._check_waiters_hold()
+
+    def check_told_and_fenced(self):
+        inbox = self.host.synapse("inbox", agent="ana").out
+        for task in TYPED:
+            assert any(f"task {task} " in line and "claim it again" in line for line in inbox.splitlines()), inbox
+            assert self.host.synapse("renew", "-t", task, agent="ana").code == 1
+        assert self.commands["run"].wait(PATIENCE_S) != 0
+        assert "was lost" in self.commands["lock"].communicate("", timeout=PATIENCE_S)[1]
+        self._check_waiters_hold()
+
+    def _check_waiters_hold(self):
+        for waiter in self.waiters.values():
+            assert waiter.wait(PATIENCE_S) == 0, waiter.communicate()
+        assert holders(self.host, WANTED) == dict.fromkeys(TYPED, "bob")
+
+
+def holders(host, wanted):
+    """Try to claim each, and return who is in the way."""
+    names = {}
+    for kind, words in wanted.items():
+        answer = host.synapse("claim", *words, "-t", f"try-{kind}", "--json", agent="cy").json()
+        if "epoch" not in answer:
+            assert answer["reason"] == "SCOPE_CONFLICT", answer
+            names[kind] = answer["conflicts"][0]["owner"].rpartition("/")[2]
+    return names
+
+
+@pytest.fixture
+def hosts(box, tmp_path):
+    """Two machines in no team, and a stack for their processes."""
+    upstream = origin(box)
+    with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, ExitStack() as stack:
+        a.clone(upstream)
+        b.clone(upstream)
+        yield a, b, stack
+
+
+def test_claims_outlast_a_new_setting_a_start_and_a_transfer(hosts):
+    a, b, stack = hosts
+    machine = Machine(a, stack)
+    a.done("git", "config", "synapse.namespace", "solo")
+    assert a.synapse("check", "shared", agent="cy").code == 1
+    machine.check_held()
+    a.done("git", "config", "--unset", "synapse.namespace")
+    assert join(b, *found(a), "--listen", "127.0.0.1:0").code == 0
+    machine.check_held(b)
+    a.done("synapse-git", "team", "transfer", NAMESPACE, "b")
+    machine.check_held(b)
+    machine.finish()
+
+
+def test_claims_outlast_joining_a_restore_and_a_changed_remote(hosts, tmp_path):
+    a, b, stack = hosts
+    machine = Machine(b, stack)
+    assert join(b, *found(a)).code == 0
+    machine.check_held(a)
+    a.done("synapse-git", "hub", "export", tmp_path / "backup.db")
+    a.stop_hub()
+    a.done("synapse-git", "hub", "import", tmp_path / "backup.db")
+    a.done("synapse-git", "hub", "start")
+    until(lambda: b.synapse("renew", "-t", "name", agent="ana").code == 0, PATIENCE_S)
+    machine.check_held(a)
+    b.done("git", "remote", "set-url", "origin", tmp_path / "moved.git")
+    machine.check_held()
+    assert f"no longer belongs to {NAMESPACE}" in b.synapse("inbox", agent="ana").out
+    machine.finish()
+
+
+def test_claims_outlast_joining_the_configured_team_from_outside_and_a_moved_folder(hosts):
+    a, b, stack = hosts
+    b.done("git", "config", "synapse.namespace", NAMESPACE)
+    machine = Machine(b, stack)
+    b.cwd = b.repo.parent
+    assert join(b, *found(a)).code == 0
+    b.cwd = b.repo
+    machine.check_held(a)
+    b.cwd = b.repo.rename(b.repo.with_name("moved"))
+    assert holders(b, WANTED) == dict.fromkeys(WANTED, "ana")
+
+
+@pytest.mark.parametrize("leaver", ["owner", "member"])
+def test_leaving_tells_and_fences_the_holders_and_the_waiters_go_on_alone(hosts, leaver):
+    a, b, stack = hosts
+    assert join(b, *found(a)).code == 0
+    host = a if leaver == "owner" else b
+    if leaver == "owner":  # with another team, the hub goes on to refuse the namespace that it has left
+        a.done("synapse-git", "team", "init", "acme/web", "--remote", a.repo.parent / "web.git", cwd=a.repo.parent)
+    machine = Machine(host, stack)
+    host.done("synapse-git", "team", "leave", NAMESPACE)
+    machine.check_told_and_fenced()
+
+
+def test_a_shared_claim_or_name_that_the_team_holds_already_ends_with_a_notice(hosts):
+    a, b, _ = hosts
+    for task, words in TYPED.items():
+        a.done("synapse-git", "claim", *words, agent="dan")
+        b.done("synapse-git", "claim", *words, "-t", task, agent="ana")
+    assert "have ended: shared, name" in join(b, *found(a)).err
+    assert b.synapse("inbox", agent="ana").out.count("could not move") == 2
+    renewed = [task for task in TYPED if b.synapse("renew", "-t", task, agent="ana").code == 0]
+    assert renewed == ["plain"]
+    assert holders(b, TYPED) == {"plain": "ana", "shared": "dan", "name": "dan"}
+
+
+def test_a_clone_that_changes_project_leaves_the_claims_of_another_clone(box):
+    stays, goes = box.init("stays"), box.init("goes")
+    for clone in (stays, goes):
+        box.done("git", "config", "synapse.namespace", "first", cwd=clone)
+        box.done("synapse-git", "claim", "--name", clone.name, agent="ana", cwd=clone)
+    box.done("git", "config", "synapse.namespace", "second", cwd=goes)
+    for clone in (goes, stays):
+        assert box.synapse("claim", "--name", clone.name, agent="bob", cwd=clone).code == 1
