@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
 from synapse_git.changes.commit.committing import Part
+from synapse_git.changes.work import moves
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
@@ -25,14 +26,24 @@ class EnclosedLines(NamedTuple):
 def find(parts: Sequence[Part], chosen: Chosen) -> list[EnclosedLines]:
     """List what ``parts`` leave out directly between two new lines of the ``chosen`` writers."""
     found: list[EnclosedLines] = []
+    moved = _in_moved_code(parts) if any(part.partial for part in parts) else {}
     for part in parts:
         if part.partial:
-            found += _in_file(part.file.path, part.file.owned.lines or (), chosen)
+            found += _in_file(part.file.path, part.file.owned.lines or (), chosen, moved.get(part.file.path, ()))
     return found
 
 
-def _in_file(path: str, lines: Sequence[Line], chosen: Chosen) -> Iterator[EnclosedLines]:
-    present = [line for line in lines if not line.removed_by]
+def _in_moved_code(parts: Sequence[Part]) -> dict[str, set[int]]:
+    """By path, the indexes of others' lines that a move encloses. They are no sign of a misjudged writer."""
+    indexes: dict[str, set[int]] = {}
+    for move in moves.shared_moves({part.file.path: part.file.owned.lines or () for part in parts}):
+        indexes.setdefault(move.destination.path, set()).update(move.inner_changes())
+    return indexes
+
+
+def _in_file(path: str, lines: Sequence[Line], chosen: Chosen, moved: Collection[int]) -> Iterator[EnclosedLines]:
+    indexes = [index for index, line in enumerate(lines) if not line.removed_by]
+    present = [lines[index] for index in indexes]
 
     def is_left_out(index: int) -> bool:
         return bool(present[index].added_by) and not any(map(chosen, present[index].added_by))
@@ -46,5 +57,5 @@ def _in_file(path: str, lines: Sequence[Line], chosen: Chosen) -> Iterator[Enclo
         writers = NOBODY.union(*(present[index].added_by for index in run))
         is_enclosed = bool(present[above].added_by and present[below].added_by)
         is_by_git = any(writer.how == "git" for writer in writers)
-        if with_words and is_enclosed and not is_by_git:
+        if with_words and is_enclosed and not is_by_git and indexes[with_words[0]] not in moved:
             yield EnclosedLines(path, with_words[0] + 1, present[with_words[0]].text, len(run), writers)

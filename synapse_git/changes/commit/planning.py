@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.commit import committing, turn_results
+from synapse_git.changes.commit import committing, turn_results, waiting_deletions
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.commit.turn_results import TurnResult
 from synapse_git.changes.dividing import file_cuts
@@ -97,9 +97,11 @@ def _divide_files(work: Work, request: Request) -> Plan:
                 parts.append(part)
                 ties += _of_whole_file(part, chosen_in.get(file.path, chosen))
     shortened = [path for path, result in results.items() if result.lacks_lines]
-    if not parts or not (ties or any(file.others(chosen) for file in files)):
-        return Plan(parts, [], shortened=shortened)
     asked = {part.file.path: part for part in parts}
+    skipped = (file for file in files if file.path not in asked and matches(file.path, request.pathspecs))
+    ties += waiting_deletions.ties(skipped, files, chosen)
+    if not parts or not (ties or any(file.others(chosen) for file in files)):
+        return Plan(parts, ties, shortened=shortened)
     cuts = [result.cut for result in results.values() if result.cut]
     for file in file_cuts.relevant(files, asked):
         if file.path in results:
@@ -187,7 +189,7 @@ def _of_whole_file(part: Part, chosen: Chosen) -> Iterator[Tie]:
 def _outdated_lines(cut: Cut, request: Request) -> Sequence[Tie]:
     """A line that another writer has rewritten may have been a secret or a bug, so its text is not committed."""
     lines = cut.lines
-    existing = {without_end(line.text) for line in lines if not (line.added_by and line.removed_by)}
+    existing = {without_end(line.text) for line in lines if line.is_moved or not (line.added_by and line.removed_by)}
     refactored = set(line_refactorings.replaced(lines))
     for index in cut.result.indexes:
         line = lines[index]

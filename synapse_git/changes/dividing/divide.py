@@ -6,12 +6,12 @@ docs/reference/changes.md has the rules, and docs/decisions/0028-one-function-di
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
-from synapse_git.changes.dividing import git_merge, layout, moved_blocks, names, touching
+from synapse_git.changes.dividing import git_merge, layout, move_ties, moved_blocks, names, touching
 from synapse_git.changes.dividing.cuts import Cut, Tie
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
-from synapse_git.changes.work import moves, separation
+from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.languages import parsers
 
@@ -27,8 +27,8 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Tie]:
     for cut in cuts:
         if cut.is_divided and not cut.is_earlier:
             ties += _in_one_file(work, cut)
-    ties += _by_moves(cuts)
     ties += names.ties(work.tree, cuts)
+    ties = move_ties.added_to(ties, cuts)
     return sorted(dict.fromkeys(ties), key=lambda tie: (tie.path, tie.line, tie.detail))
 
 
@@ -100,20 +100,3 @@ def _first_shared_line(cut: Cut) -> int:
     """Where changes of both sides first touch; 0 if they do nowhere."""
     blocks = _shared_blocks(cut)
     return cut.line_number(blocks[0].start) if blocks else 0
-
-
-def _by_moves(cuts: Sequence[Cut]) -> Iterator[Tie]:
-    """Where a move has carried another writer's change along, neither has a place without the other."""
-    by_path = {cut.path: cut for cut in cuts}
-    for move in moves.shared_moves({cut.path: cut.lines for cut in cuts}):
-        source, destination = by_path[move.source.path], by_path[move.destination.path]
-        if source.stays(move.movers):
-            cut, block = source, move.source
-            kept = move.movers
-            left_out = frozenset(writer for writer in move.removals() if not cut.stays(frozenset({writer})))
-        else:
-            cut, block = destination, move.destination
-            kept = frozenset(writer for writer in move.additions() if cut.stays(frozenset({writer})))
-            left_out = move.movers
-        if kept and left_out and not cut.is_earlier:
-            yield Tie(cut.path, cut.line_number(block.start), "move", kept, left_out, moved_blocks.MOVED)

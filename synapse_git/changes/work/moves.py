@@ -5,16 +5,17 @@ The history has such a move as a removal and an addition that are not related.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.work import separation
 from synapse_git.history.lines import line_matching, line_owners
-from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.equal_blocks import code_of
+from synapse_git.history.lines.line_matching import indentation, is_significant
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
+from synapse_git.history.lines.writers import NOBODY, Chosen, Writer, Writers
 
 # One equal line in two places may be chance.
 _MIN_MOVED_LINES = 2
@@ -29,41 +30,96 @@ class Block(NamedTuple):
 
 
 class Move(NamedTuple):
-    """``code``: the fingerprints of the lines that have left ``source`` and are in ``destination``."""
+    """A block of HEAD that ``movers`` have taken to another place.
+
+    ``code``: the fingerprints of the lines that have left ``source`` and are in ``destination``.
+    ``carried``: those of the lines that have moved, here or elsewhere, although others have removed them.
+    """
 
     movers: Writers
     source: Block
     destination: Block
     code: frozenset[bytes]
+    carried: frozenset[bytes]
 
     def edits(self) -> Writers:
         """The others who had edited a line of the code. The old text is at the source, the new at the destination."""
-        old = [line for line in self.source.lines if not line.added_by and self._is_foreign(line.removed_by)]
-        new = [line for line in self.destination.lines if not line.removed_by and self._is_foreign(line.added_by)]
-        editors = NOBODY
-        for at_old, at_new in line_matching.edited_pairs([line.text for line in old], [line.text for line in new]):
-            if overlap(old[at_old].removed_by, new[at_new].added_by):
-                editors |= new[at_new].added_by
-        return editors
+        return NOBODY.union(*self._edits_of(self.source.lines).values())
 
     def removals(self) -> Writers:
         """The others whose removed lines would stay behind at the source without their changes."""
-        inner = self._between_moved([line for line in self.source.lines if not line.added_by])
-        return self.edits().union(*(line.removed_by for line in inner if self._is_foreign(line.removed_by)))
+        behind = [line for line in self.source.lines if not line.added_by and not self._is_carried(line)]
+        removers = NOBODY.union(*self._edits_of(behind).values())
+        for index in self._inside(behind):
+            removers |= self._others(behind[index].removed_by)
+        return removers
 
-    def additions(self) -> Writers:
-        """The others whose added lines would stand alone at the destination without the move."""
-        inner = self._between_moved([line for line in self.destination.lines if not line.removed_by])
-        return self.edits().union(*(line.added_by for line in inner if self._is_foreign(line.added_by)))
+    def inner_changes(self) -> dict[int, Writers]:
+        """Find the others' changes that need the move. Returns their writers, by index in the destination's file."""
+        # Such a deletion was made before the move, and so can be committed at the old place.
+        removed_at_source = {code_of(line.text) for line in self.source.lines if self._is_carried(line)}
+        changes = self._edits_of(self.source.lines)
+        for index in self._inside(self.destination.lines):
+            line = self.destination.lines[index]
+            if not line.removed_by and self._is_foreign(line.added_by):
+                changes[self.destination.start + index] = line.added_by
+            elif line.is_moved and code_of(line.text) not in removed_at_source:
+                changes[self.destination.start + index] = line.removed_by
+        return changes
 
-    def _between_moved(self, lines: Sequence[Line]) -> list[Line]:
+    def is_pure(self, stays: Callable[[Writers], bool]) -> bool:
+        """Do the changes that stay have the moved code as HEAD has it, and all that was added around it?"""
+        inside = set(self._inside(self.destination.lines))
+        for index, line in enumerate(self.destination.lines):
+            if not is_significant(line.text):
+                continue
+            if index in inside:
+                is_in_result = stays(line.added_by) and not stays(line.removed_by)
+                is_moved = overlap(line.added_by, self.movers) and code_of(line.text) in self.code
+                if is_in_result != is_moved:
+                    return False
+            elif not stays(line.removed_by or line.added_by):
+                return False
+        return True
+
+    def _edits_of(self, source_lines: Sequence[Line]) -> dict[int, Writers]:
+        """Find the others' new versions of these lines. Returns their writers, by index in the destination's file."""
+        old = [line for line in source_lines if not line.added_by and self._others(line.removed_by)]
+        new = []
+        for index, line in enumerate(self.destination.lines, self.destination.start):
+            if not line.removed_by and self._is_foreign(line.added_by):
+                new.append((index, line))
+        editors = {}
+        for at_old, at_new in line_matching.edited_pairs([line.text for line in old], [line.text for _, line in new]):
+            index, line = new[at_new]
+            if overlap(old[at_old].removed_by, line.added_by):
+                editors[index] = line.added_by
+        return editors
+
+    def _inside(self, lines: Sequence[Line]) -> list[int]:
+        """List the indexes of the significant lines among the moved ones, and of those nested in their last block."""
         moved = []
         for index, line in enumerate(lines):
-            if overlap(line.added_by | line.removed_by, self.movers) and fingerprint(line.text) in self.code:
+            if overlap(line.added_by | line.removed_by, self.movers) and code_of(line.text) in self.code:
                 moved.append(index)
         if not moved:
             return []
-        return [line for line in lines[moved[0] : moved[-1]] if is_significant(line.text)]
+        depth = min(len(indentation(lines[index].text)) for index in moved)
+        inside = []
+        for index, line in enumerate(lines[moved[0] :], moved[0]):
+            if not is_significant(line.text):
+                continue
+            if index > moved[-1] and len(indentation(line.text)) <= depth:
+                break
+            inside.append(index)
+        return inside
+
+    def _is_carried(self, line: Line) -> bool:
+        is_removed_by_both = overlap(line.removed_by, self.movers) and bool(self._others(line.removed_by))
+        return is_removed_by_both and code_of(line.text) in self.carried
+
+    def _others(self, owners: Writers) -> Writers:
+        return frozenset(owner for owner in owners if not any(map(owner.overlaps, self.movers)))
 
     def _is_foreign(self, owners: Writers) -> bool:
         return bool(owners) and not overlap(owners, self.movers)
@@ -77,21 +133,62 @@ def shared_moves(files: Mapping[str, Sequence[Line]]) -> Iterator[Move]:
     is_shared = [len(line_owners.owners(block.lines)) > 1 for block in blocks]
     if not any(is_shared):
         return
-    arrivals = defaultdict[tuple[Writers, bytes], set[int]](set)
-    for number, block in enumerate(blocks):
-        for line in block.lines:
-            if line.added_by and is_significant(line.text):
-                arrivals[line.added_by, fingerprint(line.text)].add(number)
+    arrivals = _Arrivals(blocks)
     for number, source in enumerate(blocks):
-        for movers, cut in _removed_code(source).items():
-            counts = Counter(found for text in cut for found in arrivals.get((movers, text), ()))
-            if not counts:
+        for mover, cut in arrivals.removed_code(source).items():
+            for found, code in arrivals.destinations(mover, cut, number).items():
+                if is_shared[number] or is_shared[found]:
+                    yield Move(frozenset({mover}), source, blocks[found], code, frozenset(arrivals.carriers))
+
+
+class _Arrivals:
+    """An index of the added lines. ``carriers``: by fingerprint, who has moved a line that another has removed."""
+
+    def __init__(self, blocks: Sequence[Block]) -> None:
+        self.carriers: dict[bytes, Writers] = {}
+        self._block_numbers = defaultdict[tuple[str, bytes], set[int]](set)
+        for number, block in enumerate(blocks):
+            for line in block.lines:
+                code = code_of(line.text)
+                for adder in line.added_by:
+                    self._block_numbers[_identity(adder), code].add(number)
+                if line.is_moved:
+                    self.carriers[code] = self.carriers.get(code, NOBODY) | line.added_by
+
+    def removed_code(self, block: Block) -> dict[Writer, set[bytes]]:
+        """Collect the fingerprints of the significant lines of HEAD that each writer has removed."""
+        removed = defaultdict[Writer, set[bytes]](set)
+        writers: dict[str, Writer] = {}
+        for line in block.lines:
+            if line.added_by or not is_significant(line.text):
                 continue
-            ((best, count),) = counts.most_common(1)
-            is_move = count > counts[number] and count >= _MIN_MOVED_LINES and 2 * count >= len(cut)
-            if is_move and (is_shared[number] or is_shared[best]):
-                code = frozenset(text for text in cut if best in arrivals.get((movers, text), ()))
-                yield Move(movers, source, blocks[best], code)
+            code = code_of(line.text)
+            # Whoever had reformatted a line before it moved has removed and added it too, but is no mover.
+            carriers = self.carriers.get(code, NOBODY)
+            movers = [remover for remover in line.removed_by if any(map(remover.overlaps, carriers))]
+            for remover in movers or line.removed_by:
+                removed[writers.setdefault(_identity(remover), remover)].add(code)
+        return removed
+
+    def destinations(self, mover: Writer, cut: set[bytes], source: int) -> dict[int, frozenset[bytes]]:
+        """Find the blocks over which the code ``cut`` from the block ``source`` is spread, with each one's share."""
+        found = defaultdict[int, set[bytes]](set)
+        for code in cut:
+            for number in self._block_numbers.get((_identity(mover), code), ()):
+                found[number].add(code)
+        stayed = found.pop(source, set())
+        shares = {}
+        moved: set[bytes] = set()
+        for number in sorted(found, key=lambda number: (-len(found[number]), number)):
+            if len(found[number] - moved) >= _MIN_MOVED_LINES and len(found[number]) > len(stayed):
+                shares[number] = frozenset(found[number])
+                moved |= found[number]
+        return shares if 2 * len(moved) >= len(cut) else {}
+
+
+def _identity(writer: Writer) -> str:
+    """Name a writer however sure we are of it. A script may be sure for one file, and only probable for another."""
+    return "" if writer.how == "git" else writer.name
 
 
 def joined_files(files: Mapping[str, Sequence[Line]], chosen: Chosen) -> dict[str, Writers]:
@@ -114,12 +211,3 @@ def joined_files(files: Mapping[str, Sequence[Line]], chosen: Chosen) -> dict[st
         if others and others != writers:
             joined[path] = joined.get(path, NOBODY) | others
     return joined
-
-
-def _removed_code(block: Block) -> dict[Writers, set[bytes]]:
-    """The fingerprints of the significant lines of HEAD that each writer has removed."""
-    removed = defaultdict[Writers, set[bytes]](set)
-    for line in block.lines:
-        if not line.added_by and is_significant(line.text):
-            removed[line.removed_by].add(fingerprint(line.text))
-    return removed

@@ -107,7 +107,7 @@ def _only_deleted(lines: Sequence[Line]) -> set[int]:
         replaced = rewritten(lines[block.start : block.stop])
         for index in block:
             line = lines[index]
-            if line.added_by and line.removed_by and line not in replaced:
+            if line.added_by and line.removed_by and not line.is_moved and line not in replaced:
                 deleted.add(index)
     return deleted
 

@@ -1,7 +1,7 @@
 """Find the blocks that removed and added lines have in common. Pure.
 
 A block is three equal lines in a row that have words. Layout does not count, and neither do imports: two files have
-those and short idioms in common by chance.
+those and short idioms in common by chance. The first line of a definition counts twice, since it has a name.
 """
 
 from __future__ import annotations
@@ -19,6 +19,9 @@ _MIN_LINES = 3
 _IMPORT = re.compile(
     rb"\s*(import\b|#include\b|from\s+\S+\s+import\b|(use|using)\s.*[;{]\s*$|use\s+[A-Z]\S*\s*$)|.*\brequire\("
 )
+_DEFINITION = re.compile(rb"\s*(?:(?:export|pub|async) +)*(?:def|class|function|func|fn) +[A-Za-z_]")
+# A definition that moves to another module often gets one of these.
+_VISIBILITY = re.compile(rb"^\s*(?:export|pub) +")
 # Bounds for very repetitive text: the places that are tried for one block, and the rounds of matching.
 _MAX_PLACES = 20
 _MAX_ROUNDS = 10
@@ -52,8 +55,13 @@ def changed_rows(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[r
         shift += len(added) - (end - start)
 
 
+def code_of(text: bytes) -> bytes:
+    """Reduce a line to what a move keeps of it: its fingerprint, without a word that exports it."""
+    return fingerprint(_VISIBILITY.sub(b"", text))
+
+
 def has_block(texts: Sequence[bytes]) -> bool:
-    return sum(map(_counts, texts)) >= _MIN_LINES
+    return sum(map(_weight, texts)) >= _MIN_LINES
 
 
 def pair_lines(removed: Runs, added: Runs) -> dict[Position, Position]:
@@ -90,8 +98,8 @@ class _Side:
         for run, texts in enumerate(runs):
             for row, text in enumerate(texts):
                 self.unpaired[Position(run, row)] = fingerprint(text)
-                if _counts(text):
-                    self.keys.append(fingerprint(text))
+                for _ in range(_weight(text)):
+                    self.keys.append(code_of(text))
                     self._positions.append(Position(run, row))
             self.keys.append(None)
             self._positions.append(Position(run, len(texts)))
@@ -130,5 +138,7 @@ def _blocks(old: _Side, new: _Side) -> Iterator[_Block]:
         start += longest.length or 1
 
 
-def _counts(text: bytes) -> bool:
-    return is_significant(text) and not _IMPORT.match(text)
+def _weight(text: bytes) -> int:
+    if not is_significant(text) or _IMPORT.match(text):
+        return 0
+    return 2 if _DEFINITION.match(text) else 1

@@ -1,30 +1,32 @@
-"""A block that an agent cuts with one write and pastes with another keeps its writers, in either order and any file.
+"""Give each line of a moved block the writers of the line at the same position in the original.
 
-A cut looks for its copy among the agent's lines. If there is none yet, it waits on the `clipboard` until the turn ends.
-The person keeps whatever they paste: if that went to an agent by mistake, undoing the agent would delete it.
+An agent may cut with one write and paste with another, in either order and any file. A cut looks for its copy among
+the agent's lines. If there is none yet, it waits on the `clipboard` until the turn ends. The person keeps what they
+paste with another save: if that went to an agent by mistake, undoing the agent would delete it.
 """
 
 from __future__ import annotations
 
 import time
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, groupby
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import repo_paths
-from synapse_git.history.lines import equal_blocks, line_owners
+from synapse_git.history.lines import carried_removals, equal_blocks, line_order, line_owners
+from synapse_git.history.lines.carried_removals import Removal
 from synapse_git.history.lines.equal_blocks import Position
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.writers import Writer, Writers
-from synapse_git.history.recording.drafts import Draft, recorded_content
+from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.losses.other_files import OtherFiles
+from synapse_git.history.recording.moved_owners import MovedOwners
 from synapse_git.history.storage import clipboard
 from synapse_git.history.storage.clipboard import CutBlock
-from synapse_git.history.storage.file_owners import Owned, Ownership
 from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Store
 
@@ -49,29 +51,38 @@ class BlockMoves:
     def note(self, draft: Draft, entry: Entry) -> None:
         """Collect a write and the blocks that it cuts, before the pass is stored."""
         writer, old = draft.cause.writer, draft.reading.old
-        if not (draft.changed and writer.agents) or writer.how == "git":
+        if not draft.changed or writer.how == "git":
             return
+        # One script may be sure for one file, and only probable for another.
+        writer = next((known for known in self._drafts if known.candidates == writer.candidates), writer)
         self._drafts[writer].append(draft)
         # What a stash or an undo takes out has its own way back.
-        if old and not (entry.stashed or draft.cause.restores) and _removes_others_lines(draft):
+        if old and not (entry.stashed or draft.cause.restores) and _may_cut_others_changes(draft, old):
             before = self._lines_of(draft.path, old) or []
             self._cuts[writer] += _cut_blocks(draft.path, before, draft.new.texts or (), writer)
 
     def save(self) -> None:
         """Give pasted blocks to their writers. Call it in the pass's transaction, once the files are stored."""
+        owners = MovedOwners(self._store, self._worktree, chain.from_iterable(self._drafts.values()))
         for writer, drafts in self._drafts.items():
-            session = writer.agents[0].partition(SUBAGENT)[0]
-            waiting = clipboard.read(self._store, self._worktree, session)
-            if not (waiting or self._cuts[writer]):
-                continue
-            files = _MoversFiles(self._store, self._worktree, writer)
-            unpasted = files.give_back(self._cuts[writer], files.added_by(drafts))
-            if unpasted:
-                unpasted = files.give_back(unpasted, files.copies(besides=self._first_written(drafts, session)))
+            files = _MoversFiles(self._store, self._worktree, writer, owners)
+            cuts = self._cuts[writer]
+            unpasted = files.give_back(cuts, files.added_by(drafts)) if cuts else []
+            if writer.agents:
+                self._follow_other_writes(files, drafts, unpasted, writer.agents[0].partition(SUBAGENT)[0])
+        owners.save()
+
+    def _follow_other_writes(
+        self, files: _MoversFiles, drafts: Sequence[Draft], unpasted: list[CutBlock], session: str
+    ) -> None:
+        """Pair this pass's cuts with earlier pastes, and its pastes with earlier cuts."""
+        waiting = clipboard.read(self._store, self._worktree, session)
+        if unpasted:
+            unpasted = files.give_back(unpasted, files.copies(besides=self._first_written(drafts, session)))
+        if waiting:
             unpasted += files.give_back(waiting, files.added_by(drafts))
-            files.save()
-            if unpasted != waiting:
-                clipboard.write(self._store, self._worktree, session, unpasted)
+        if unpasted != waiting:
+            clipboard.write(self._store, self._worktree, session, unpasted)
 
     def _first_written(self, drafts: Sequence[Draft], session: str) -> set[str]:
         """The paths that the turn had not written before. Equal lines there are repetition, and no copy."""
@@ -83,7 +94,7 @@ def copied_lines(
     store: Store, worktree: int, path: str, before: Sequence[Line], after: Sequence[bytes], writer: Writer
 ) -> set[bytes]:
     """The lines that would only move if ``writer`` made the file ``after``, because it has a copy of their block."""
-    files = _MoversFiles(store, worktree, writer)
+    files = _MoversFiles(store, worktree, writer, MovedOwners(store, worktree, ()))
     cuts = _cut_blocks(path, before, after, writer)
     # The same edit may remove a copy in this file too.
     pairs = files.pair_lines(cuts, files.copies(besides={path}))
@@ -91,22 +102,21 @@ def copied_lines(
 
 
 class _MoversFiles:
-    """The stored line owners of the files between which ``mover`` may have moved blocks."""
+    """Finds where ``mover`` has pasted the blocks that it cut."""
 
-    def __init__(self, store: Store, worktree: int, mover: Writer) -> None:
+    def __init__(self, store: Store, worktree: int, mover: Writer, owners: MovedOwners) -> None:
         self._store = store
         self._worktree = worktree
         self._mover = mover
-        self._loaded: dict[str, list[Line]] = {}
-        self._pasted_into: set[str] = set()
-        self._moved_out = defaultdict[str, Counter[bytes]](Counter)
+        self._owners = owners
+        self._lines = owners.lines
 
     def added_by(self, drafts: Iterable[Draft]) -> list[_Paste]:
         """What these writes added. Lines that are back with their writers count too, since they use up a cut."""
         pastes: list[_Paste] = []
         for draft in drafts:
             present = _present(self._lines(draft.path))
-            rows: set[int] = set()
+            rows = {row for row, line in enumerate(present) if line.added_by == FRESH}
             for _, added in equal_blocks.changed_rows(draft.old.texts or (), line_owners.current(present)):
                 rows.update(row for row in added if present[row].added_by)
             pastes += self._pastes(draft.path, rows)
@@ -136,43 +146,36 @@ class _MoversFiles:
     def give_back(self, cuts: Sequence[CutBlock], pastes: Sequence[_Paste]) -> list[CutBlock]:
         """Give the blocks of ``cuts`` among ``pastes`` to their writers. Returns what is left of ``cuts``."""
         pairs = self.pair_lines(cuts, pastes)
+        moves = defaultdict[tuple[int, int], dict[int, int]](dict)
         for source, target in pairs.items():
-            cut, paste = cuts[source.run], pastes[target.run]
-            original = cut.lines[source.row]
-            lines, index = self._lines(paste.path), paste.indexes[target.row]
-            if _is_foreign(original.added_by, self._mover) and self._has_mover(lines[index].added_by):
-                # The end of an open call settles its lines in the files, but not on the clipboard.
-                writers = frozenset(replace(writer, seen=0.0) for writer in original.added_by)
-                lines[index] = lines[index]._replace(added_by=writers, corrects=original.corrects)
-                self._pasted_into.add(paste.path)
-                self._moved_out[repo_paths.from_bytes(cut.path)][original.text] += 1
+            moves[source.run, target.run][source.row] = pastes[target.run].indexes[target.row]
+        for (cut_run, paste_run), indexes in moves.items():
+            self._move(cuts[cut_run], pastes[paste_run].path, indexes)
         unpasted = []
         for run, cut in enumerate(cuts):
-            rest = [line for row, line in enumerate(cut.lines) if (run, row) not in pairs]
-            if _is_others_block(rest, self._mover):
-                unpasted.append(replace(cut, lines=rest))
+            rest = _with_rows(cut, [row for row in range(len(cut.lines)) if (run, row) not in pairs])
+            if _has_others_changes(rest, self._mover):
+                unpasted.append(rest)
         return unpasted
 
-    def save(self) -> None:
-        for path in self._pasted_into.union(self._moved_out):
-            state = self._store.file(self._worktree, path)
-            lines = self._without_moved_out(path)
-            if state and self._lines(path):
-                owned = Owned(lines, state.ownership.whole)
-                if not owned.owners:  # a new file that the move has emptied
-                    owned = Owned(lines, frozenset({self._mover}))
-                self._store.put_file(self._worktree, path, replace(state, ownership=Ownership.of(owned)))
-
-    def _without_moved_out(self, path: str) -> list[Line]:
-        """An edit tool's cut stays on record as a rewrite. Undoing that would now double the block."""
-        moved = self._moved_out[path].copy()
-        kept = []
-        for line in self._lines(path):
-            if line.added_by and self._has_mover(line.removed_by) and moved[line.text]:
-                moved[line.text] -= 1
+    def _move(self, cut: CutBlock, path: str, indexes: Mapping[int, int]) -> None:
+        """Record that rows of ``cut`` are in ``path`` now. ``indexes``: into that file's line owners, by row."""
+        source, lines = repo_paths.from_bytes(cut.path), self._lines(path)
+        for row, index in indexes.items():
+            original = cut.lines[row]
+            if not self._has_mover(lines[index].added_by):
+                continue  # a move within the file, or of the whole file, has kept the owners already
+            if _is_foreign(original.added_by, self._mover):
+                self._owners.paste(path, index, original, original.added_by)
+                self._owners.forget_cut(source, original, self._mover)
             else:
-                kept.append(line)
-        return kept
+                self._owners.paste(path, index, original, None)
+        for removal, anchor in carried_removals.with_anchors(cut.lines, cut.removals, indexes):
+            neighbour = carried_removals.nearest_code(cut.lines, indexes, anchor)
+            before, after = cut.lines[neighbour].text, lines[indexes[neighbour]].text
+            text = carried_removals.reindented(removal.line.text, before, after)
+            below = indexes[anchor] if anchor == removal.row else indexes[anchor] + 1
+            self._owners.carry(source, removal, self._mover, to=(path, below), text=text)
 
     def _pastes(self, path: str, rows: set[int]) -> Iterator[_Paste]:
         indexes = [index for index, line in enumerate(self._lines(path)) if not line.removed_by]
@@ -180,39 +183,62 @@ class _MoversFiles:
             if is_wanted:
                 yield _Paste(path, [indexes[row] for row in run])
 
-    def _lines(self, path: str) -> list[Line]:
-        if path not in self._loaded:
-            self._loaded[path] = []
-            if state := self._store.file(self._worktree, path):
-                texts = recorded_content(state, self._store.blobs).texts
-                self._loaded[path] = state.ownership.with_text(texts).lines or []
-        return self._loaded[path]
-
     def _has_mover(self, owners: Writers) -> bool:
-        return any(map(self._mover.overlaps, owners))
+        return owners >= FRESH or any(map(self._mover.overlaps, owners))
 
 
-def _removes_others_lines(draft: Draft) -> bool:
-    affected = {hunk.owners for hunk in draft.undone if hunk.added}
-    # Lines that an edit tool removes are recorded as rewritten, not as undone.
-    affected.update(line.added_by for line in draft.owned.lines or () if line.removed_by == FRESH)
-    return any(_is_foreign(owners, draft.cause.writer) for owners in affected)
+def _may_cut_others_changes(draft: Draft, old: FileState) -> bool:
+    """Check cheaply whether the write is worth another diff."""
+    writers = old.ownership.owners
+    for run in old.ownership.runs or ():
+        if run.touch_up:
+            writers |= run.touch_up.by
+    if not _is_foreign(writers, draft.cause.writer):
+        return False
+    # `in` consumes the iterator, so this asks whether the new version has all the old lines in their order.
+    new_texts = iter(draft.new.texts or ())
+    return not all(text in new_texts for text in draft.old.texts or ())
 
 
 def _cut_blocks(path: str, before: Sequence[Line], after: Sequence[bytes], writer: Writer) -> list[CutBlock]:
-    """The committed lines in a block count too: they show where a single line of another writer has gone."""
+    """Find the blocks with others' changes that a write removes. Their committed lines show where the changes go."""
     present = _present(before)
+    hunks = line_owners.placed_hunks(present, after, writer)
+    removals = carried_removals.in_file(line_order.interleaved(before, hunks, frozenset({writer})))
+    others = tuple(removal for removal in removals if _is_others_removal(removal, writer))
+    file = CutBlock(repo_paths.to_bytes(path), time.time(), present, others)
     blocks = []
-    for removed, _ in equal_blocks.changed_rows(line_owners.current(present), after):
-        lines = present[removed.start : removed.stop]
-        if _is_others_block(lines, writer):
-            blocks.append(CutBlock(repo_paths.to_bytes(path), time.time(), lines))
+    for start, end, new in hunks:
+        old = line_owners.current(present[start:end])
+        if not equal_blocks.has_block(old):
+            continue
+        for removed, _ in equal_blocks.changed_rows(old, new):
+            block = _with_rows(file, range(start + removed.start, start + removed.stop))
+            if _has_others_changes(block, writer):
+                blocks.append(block)
     return blocks
 
 
-def _is_others_block(lines: Sequence[Line], writer: Writer) -> bool:
-    has_others_line = any(_is_foreign(line.added_by, writer) for line in lines)
-    return has_others_line and equal_blocks.has_block(line_owners.current(lines))
+def _with_rows(block: CutBlock, rows: Sequence[int]) -> CutBlock:
+    """Reduce a block to these rows, and the removals next to them."""
+    new_rows = {row: new_row for new_row, row in enumerate(rows)}
+    removals = []
+    for removal in block.removals:
+        if removal.row in new_rows:
+            removals.append(removal._replace(row=new_rows[removal.row]))
+        elif removal.row - 1 in new_rows:
+            removals.append(removal._replace(row=new_rows[removal.row - 1] + 1))
+    return replace(block, lines=[block.lines[row] for row in rows], removals=tuple(removals))
+
+
+def _is_others_removal(removal: Removal, writer: Writer) -> bool:
+    removers = removal.line.removed_by
+    return _is_foreign(removers, writer) and not any(map(writer.overlaps, removers))
+
+
+def _has_others_changes(block: CutBlock, writer: Writer) -> bool:
+    has_others_line = any(line.touch_up or _is_foreign(line.added_by, writer) for line in block.lines)
+    return (has_others_line or bool(block.removals)) and equal_blocks.has_block(line_owners.current(block.lines))
 
 
 def _is_foreign(owners: Writers, writer: Writer) -> bool:

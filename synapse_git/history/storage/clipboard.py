@@ -11,7 +11,8 @@ from functools import partial
 import msgspec
 
 from synapse_git.base import repo_paths
-from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.carried_removals import Removal
+from synapse_git.history.lines.line_owners import STORED_FIELDS, Line
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.store import Store
 
@@ -22,11 +23,15 @@ _MAX_LINES = 5000
 
 
 class CutBlock(msgspec.Struct, frozen=True):
-    """Consecutive lines that left ``path`` at the Unix time ``at``, with the owners that they had."""
+    """Consecutive lines that left ``path`` at the Unix time ``at``, with the owners that they had.
+
+    ``removals``: the lines that other writers had removed among them.
+    """
 
     path: bytes
     at: float
     lines: list[Line]
+    removals: tuple[Removal, ...] = ()
 
 
 def turn_start(store: Store, session: str) -> float:
@@ -53,7 +58,9 @@ def write(store: Store, worktree: int, session: str, blocks: Sequence[CutBlock])
     line_count = 0
     for block in blocks:
         if line_count < _MAX_LINES:
-            kept.append(block)
+            # Earlier releases reject a line with more fields.
+            lines = [line[:STORED_FIELDS] for line in block.lines]
+            kept.append(msgspec.structs.replace(block, lines=lines))
             line_count += len(block.lines)
     store.put_fact(_KIND, f"{worktree} {session}", msgspec.msgpack.encode(kept) if kept else None)
 

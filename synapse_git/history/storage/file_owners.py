@@ -22,7 +22,7 @@ from synapse_git.repo import lfs
 # Fingerprints of whole files begin with a NUL, which no text has. A deletion removes this one.
 EXISTS = b"\0exists"
 _DELETION = Undone(FRESH, removed=(EXISTS,))
-_WITHOUT_TEXT = itemgetter(slice(1, None))
+_STORED_MARKS = itemgetter(slice(1, line_owners.STORED_FIELDS))
 
 
 class Content(NamedTuple):
@@ -241,7 +241,7 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         if owned.lines is None:
             return cls(None, owned.whole, owned.removals)
         runs = []
-        for (added_by, removed_by, touch_up, corrects, is_only_deleted), group in groupby(owned.lines, _WITHOUT_TEXT):
+        for (added_by, removed_by, touch_up, corrects, is_only_deleted), group in groupby(owned.lines, _STORED_MARKS):
             lines = list(group)
             texts = tuple(line.text for line in lines) if removed_by else ()
             runs.append(Run(len(lines), added_by, removed_by, texts, touch_up, corrects, is_only_deleted))

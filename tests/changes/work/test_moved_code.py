@@ -51,12 +51,14 @@ def test_a_changed_line_of_head_is_not_left_behind_at_its_old_place(box, repo, d
     repo.record("bob")
     written = repo.read("m.py")
 
-    refused = box.synapse("commit", "-m", "x", "--of", "bob")
-    assert refused.code == 1 and "ana" in refused.err
-    assert ("m.py", "built_on") in [(place.path, place.why) for place in repo.undo("ana", dry_run=True).left]
+    refused = box.synapse("commit", "-m", "x", "--of", "ana")
+    assert refused.code == 1 and "bob" in refused.err
+    assert repo.undo("ana", dry_run=True).left == []
 
-    repo.synapse("commit", "-m", "x", "--of", "bob", "--of", "ana")
-    assert repo.git("show", "HEAD:m.py") == written
+    repo.synapse("commit", "-m", "x", "--of", "bob")
+    assert {path: repo.git("show", f"HEAD:{path}") for path in displace(LOAD)} == displace(LOAD)
+    repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert (repo.git("show", "HEAD:m.py"), repo.status()) == (written, [])
 
 
 def test_a_changed_line_of_head_is_indented_with_the_code_around_it(box, repo):

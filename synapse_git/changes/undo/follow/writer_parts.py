@@ -146,6 +146,8 @@ def _relabel_deleted(old: FileWork, strip: Strip) -> Step:
 def _shared_lines(file: FileWork, strip: Strip) -> list[Left]:
     sharers = NOBODY
     for line in file.divisible_lines or ():
+        if not line.added_by and len(line.removed_by) > 1:
+            continue  # one has removed it and the other has moved its block, so it comes back at the new place
         for owners in filter(None, (line.added_by, line.removed_by)):
             if strip(owners) != owners:
                 sharers |= strip(owners)

@@ -1,0 +1,62 @@
+"""Tie the changes inside of moved code to the move. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from synapse_git.base import repo_paths
+from synapse_git.changes.dividing import moved_blocks
+from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.work import moves
+from synapse_git.changes.work.moves import Move
+from synapse_git.history.lines.line_order import overlap
+from synapse_git.history.lines.writers import NOBODY
+
+NEEDS_MOVE = "this change is in code that was moved, and needs that move"
+
+
+def added_to(ties: Sequence[Tie], cuts: Sequence[Cut]) -> list[Tie]:
+    """Add the ties of moves to ``ties``, in place of those that only follow from a missing move."""
+    by_path = {cut.path: cut for cut in cuts}
+    result = list(ties)
+    for move in moves.shared_moves({cut.path: cut.lines for cut in cuts}):
+        source, destination = by_path[move.source.path], by_path[move.destination.path]
+        if source.stays(move.movers):
+            if move.is_pure(destination.stays):
+                result = [tie for tie in result if not _only_touches(tie, destination, move)]
+            result += _left_behind(source, move)
+        elif waiting := _waiting(destination, move):
+            result = [tie for tie in result if not _follows_from(tie, move)]
+            result.append(waiting)
+    return result
+
+
+def _left_behind(source: Cut, move: Move) -> Iterator[Tie]:
+    """Tie the move to the removals that it has not carried along. Their lines would come back at the old place."""
+    left_out = frozenset(writer for writer in move.removals() if not source.stays(frozenset({writer})))
+    if left_out and not source.is_earlier:
+        line = source.line_number(move.source.start)
+        yield Tie(source.path, line, "move", move.movers, left_out, moved_blocks.MOVED)
+
+
+def _waiting(destination: Cut, move: Move) -> Tie | None:
+    """Tie the changes at the new place to the move, without which they have no place."""
+    kept = {index: writers for index, writers in move.inner_changes().items() if destination.stays(writers)}
+    if not kept or destination.is_earlier:
+        return None
+    if move.source.path == move.destination.path:
+        detail = NEEDS_MOVE
+    else:
+        detail = f"this change is in code that was moved from {repo_paths.show(move.source.path)}, and needs that move"
+    line = destination.line_number(min(kept))
+    return Tie(destination.path, line, "move", NOBODY.union(*kept.values()), move.movers, detail)
+
+
+def _only_touches(tie: Tie, destination: Cut, move: Move) -> bool:
+    """Is the tie a doubt whether the moved code is whole? HEAD shows that it is, also where we have no parser."""
+    is_at_destination = tie.path == destination.path and tie.line == destination.line_number(move.destination.start)
+    return is_at_destination and tie.reason == "unparsed"
+
+
+def _follows_from(tie: Tie, move: Move) -> bool:
+    return overlap(tie.left_out, move.movers) and tie.path in (move.source.path, move.destination.path)

@@ -1,0 +1,64 @@
+"""Recognise the committed lines that one writer has moved, and that another has replaced or deleted. Pure.
+
+On record they look like a writer's new lines that were rewritten, which must not be committed. But a pure move needs
+them. They are looked up at each reading: once the deletion is committed, the move must not bring the line back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from synapse_git.history.lines import equal_blocks, line_owners
+from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.line_order import overlap
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.history.storage.file_owners import Ownership
+
+
+def removed_from_head(ownership: Ownership) -> list[Line]:
+    """List the lines of HEAD that a text file has lost, without reading the file."""
+    removed = []
+    for run in ownership.runs or ():
+        if run.removed_by and not run.added_by:
+            removed += line_owners.marked_like(Line(b"", NOBODY, run.removed_by), run.texts)
+    return removed
+
+
+def marked(lines: list[Line], other_files: Callable[[], Sequence[Sequence[Line]]]) -> list[Line]:
+    """Set `Line.is_moved`. ``other_files``: gives the lines of HEAD that each other file has lost."""
+    possible_movers = {line.added_by for line in lines if line.added_by and line.removed_by}
+    if not possible_movers:
+        return lines
+    result = list(lines)
+    for movers in possible_movers:
+        for index in _moved_and_removed(lines, movers, other_files()):
+            result[index] = lines[index]._replace(is_moved=True)
+    return result
+
+
+def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequence[Sequence[Line]]) -> Iterator[int]:
+    pasted = [index for index, line in enumerate(lines) if overlap(line.added_by, movers)]
+    removed_code = {fingerprint(lines[index].text) for index in pasted if lines[index].removed_by}
+    cut_here = _cut_by(movers, lines)
+    cuts = [[lines[index].text for index in cut_here]]
+    for file in other_files:
+        texts = [file[index].text for index in _cut_by(movers, file)]
+        if not removed_code.isdisjoint(map(fingerprint, texts)):
+            cuts.append(texts)
+    pairs = equal_blocks.pair_lines(cuts, [[lines[index].text for index in pasted]])
+    for source, target in pairs.items():
+        index = pasted[target.row]
+        if not lines[index].removed_by:
+            continue
+        is_only_reformatted = source.run == 0 and _are_in_one_hunk(lines, cut_here[source.row], index)
+        if not is_only_reformatted:
+            yield index
+
+
+def _cut_by(movers: Writers, lines: Sequence[Line]) -> list[int]:
+    return [index for index, line in enumerate(lines) if not line.added_by and overlap(line.removed_by, movers)]
+
+
+def _are_in_one_hunk(lines: Sequence[Line], first: int, second: int) -> bool:
+    return all(map(line_owners.is_changed, lines[min(first, second) : max(first, second)]))
