@@ -36,7 +36,7 @@ class Actor(NamedTuple):
     name: str
     # What its program calls it. Empty for a subagent, and under a chosen name.
     id: str = ""
-    # Its process, and when that started; 0 and '' if unknown.
+    # The process in which it acted last, and when that started; 0 and '' if unknown.
     pid: int = 0
     start: str = ""
     # The roots of the checkouts in which it was started, and of the worktrees that it has made.
@@ -66,6 +66,8 @@ class Actor(NamedTuple):
     request: str = ""
     # The session ids of its teammates that have processes of their own. They count as its subagents.
     teammates: Sequence[str] = ()
+    # The PID and start of each further process that has it open, as in a second terminal.
+    other_processes: Sequence[tuple[int, str]] = ()
 
     @property
     def key(self) -> str:
@@ -79,10 +81,24 @@ class Actor(NamedTuple):
             return ActorKind.WORKER
         return ActorKind.DELEGATE if self.starter else ActorKind.INDEPENDENT
 
+    @property
+    def processes(self) -> list[tuple[int, str]]:
+        """The PID and start of each process that it is recorded to run in."""
+        return [(self.pid, self.start), *self.other_processes] if self.pid > 0 else []
+
+    def running_processes(self) -> list[tuple[int, str]]:
+        """Select those of `processes` that have not exited."""
+        return [process for process in self.processes if processes.is_running(*process)]
+
+    def with_processes(self, found: Sequence[tuple[int, str]]) -> Actor:
+        """Replace `processes`. There must be at least one."""
+        (pid, start), *others = dict.fromkeys(found)
+        return self._replace(pid=pid, start=start, other_processes=tuple(others))
+
     def is_over(self) -> bool:
         """Check whether it has ended, even if no hub has noticed. Without a known process it ends after a day."""
         if self.pid:
-            return self.pid == OVER or not (processes.is_running(self.pid, self.start) or _is_in_sandbox())
+            return self.pid == OVER or not (self.running_processes() or _is_in_sandbox())
         return self.written < time.time() - _DAY_S
 
     def may_use(self, owner: str, process: str) -> bool:

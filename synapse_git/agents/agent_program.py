@@ -48,10 +48,14 @@ class ChildCommand(NamedTuple):
 
 
 class NewerEvent(NamedTuple):
-    """A hook event that the agent knows ``since`` this version. ``checks``: what it guards, as a plural."""
+    """A hook event that the agent knows ``since`` this version.
+
+    ``without``: what goes wrong without it, as a clause. ``is_gap``: that leaves work unprotected.
+    """
 
     since: tuple[int, ...]
-    checks: str
+    without: str
+    is_gap: bool = False
 
 
 def command_group(_event: str, command: str, tools: str) -> Entry:

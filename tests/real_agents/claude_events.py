@@ -20,7 +20,6 @@ _LIST = re.compile(r"\bconst HOOK_EVENTS\b[^\[;]*\[([^\]]*)\]")
 
 NOT_NEEDED = {
     "UserPromptExpansion": "the commands in the expanded text have an event of their own",
-    "Interrupt": "the transcript tells of it, also in versions without this event",
     "SubagentStart": "a subagent becomes known with its first call",
     "TeammateIdle": "Stop or SubagentStop reports the same",
     "PreCompact": "SessionStart follows a compaction",

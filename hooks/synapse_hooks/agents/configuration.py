@@ -85,7 +85,7 @@ class Configuration:
         """
         try:
             found = self._understood(self._content.state, self._read() or "")
-            if found == "outdated" and self.lacks_newer_events():
+            if found == "outdated" and self.missing_newer_events():
                 found = "installed"
         except CheckoutError as error:
             return "broken", str(error)
@@ -98,10 +98,14 @@ class Configuration:
         """What `install` puts there."""
         return fitting_content(self._harness, self._env)
 
-    def lacks_newer_events(self) -> bool:
-        """Does it have exactly the hooks for an older version of the agent? Raises: CheckoutError."""
+    def missing_newer_events(self) -> list[str]:
+        """List the events that it lacks, if it has exactly the hooks for an older version. Raises: CheckoutError."""
         newer = PROGRAMS[self._harness].newer_events
-        return bool(newer) and self._holds(content(self._harness, newer))
+        for first in newer.values():
+            missing = [event for event in newer if newer[event].since >= first.since]
+            if self._holds(content(self._harness, missing)):
+                return missing
+        return []
 
     def fits_version(self) -> bool:
         """Does it have exactly the hooks for the agent's version on this machine? Raises: CheckoutError."""

@@ -44,8 +44,12 @@ PROGRAM = AgentProgram(
         "StopFailure": "",
         "Notification": "",
         SKILL_EVENT: "",
+        "Interrupt": "",
     },
-    newer_events={SKILL_EVENT: NewerEvent((2, 1, 332), "the commands in skills")},
+    newer_events={
+        SKILL_EVENT: NewerEvent((2, 1, 332), "the commands in skills are not checked", is_gap=True),
+        "Interrupt": NewerEvent((2, 1, 358), "an agent that you interrupt while it thinks still counts as working"),
+    },
     waits_after=("Stop", "StopFailure"),
     takes_plugin=True,
     tolerates=(BYTE_ORDER_MARK,),

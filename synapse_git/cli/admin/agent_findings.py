@@ -90,12 +90,13 @@ def _of_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> 
         hooks = Configuration(name, status["file"], env)
         command, repair = _install_command(status), _installer(status, directory, env)
     for event, newer in PROGRAMS[name].newer_events.items():
-        is_missing, is_too_old = hooks.lacks_newer_events(), event in newer_events.unknown_to(PROGRAMS[name], env)
+        is_missing = event in hooks.missing_newer_events()
+        is_too_old = event in newer_events.unknown_to(PROGRAMS[name], env)
         version = ".".join(map(str, newer.since))
-        unchecked = f"{title(name)}: {newer.checks} are not checked, since the hook {event} is missing"
+        unchecked = f"{title(name)}: {newer.without}, since the hook {event} is missing"
         if is_missing and is_too_old:
             fix = f"update {title(name)} to {version} or later, then: {command}"
-            yield Finding(None, unchecked, fix, gap=f"{newer.checks} are not checked")
+            yield Finding(None, unchecked, fix, gap=newer.without if newer.is_gap else "")
         elif is_missing:
             yield Finding(False, f"{unchecked} from {hooks.path}", command, repair)
         elif is_too_old:

@@ -34,6 +34,14 @@ def test_the_hook_for_skills_depends_on_the_version(box, version, is_installed):
         assert (SKILL_EVENT in file.read()) == is_installed
 
 
+@pytest.mark.parametrize(("version", "is_installed"), [("2.1.357", False), ("2.1.358", True)])
+def test_the_hook_for_interrupts_has_a_version_of_its_own(box, version, is_installed):
+    have_claude(box, version)
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    assert has_skill_hook(box)
+    assert ('"Interrupt"' in (box.home / ".claude/settings.json").read_text()) == is_installed
+
+
 def test_doctor_names_a_hook_that_does_not_fit_the_version(box, repo):
     have_claude(box, OLD)
     box.done("synapse-git", "agents", "install", "claude", "--user")

@@ -17,14 +17,17 @@ from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.calls.records import transcripts
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects import DIALECTS
-from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, TaskKind
-from synapse_hub.guard.sessions import teammates
+from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, Moment, TaskKind
+from synapse_hub.guard.sessions import session_processes, teammates
 from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.sessions.session_memory import TurnLog
 from synapse_hub.guard.work.agent_turns import AgentTurns
 from synapse_hub.guard.work.succession import Succession
 
 _MAX_AGENTS = 1000
+# How far apart a hook and the transcript's entry for the same event may be.
+_LOG_LAG_S = 2.0
+_LOG_POLL_S = 0.05
 # While one of these runs in the background, the session's turn goes on.
 _PART_OF_TURN = frozenset({TaskKind.SUBAGENT, TaskKind.WORKFLOW})
 
@@ -53,6 +56,8 @@ class TurnEnds:
         self._working: dict[str, _Activity] = _running_turns(sessions)
         # By session: what it last said to run in the background.
         self._background: dict[str, Sequence[BackgroundTask]] = {}
+        # By session: until when a logged interrupt is that of another terminal.
+        self._foreign_interrupts: dict[str, float] = {}
 
     def works(self, run: HookRun) -> None:
         """The agent gets a prompt or calls a tool. An interrupt before that has ended its previous turn."""
@@ -60,6 +65,8 @@ class TurnEnds:
         if event.subagent and agent == top(agent):
             return  # under a chosen name, subagents count as their session
         self._notice_interrupt(agent)
+        if not event.subagent:
+            session_processes.note_work(self._sessions, agent, event.process, calls_tool=event.moment is Moment.BEFORE)
         transcript, session = transcripts.of(event), self._working.get(top(agent))
         if event.subagent and session and session.transcript == transcript:
             transcript = ""
@@ -67,7 +74,18 @@ class TurnEnds:
             self._set_subagent_state(agent, working=True)
         self._working[agent] = _Activity(time.time(), event.subagent, transcript, DIALECTS[event.harness], run.home)
         trim(self._working, _MAX_AGENTS)
-        self._sessions.memory.update(agent, log=TurnLog(event.harness, transcript, event.subagent))
+        log = TurnLog(event.harness, transcript, event.subagent)
+        self._sessions.memory.update(agent, log=log, unanswered_since=self._unanswered_since(run))
+
+    def _unanswered_since(self, run: HookRun) -> float:
+        """Work out `AgentMemory.unanswered_since`. A prompt that fails during a turn does not end that turn."""
+        loads_skill = run.event.unasked
+        if run.event.subagent or not (loads_skill or run.event.moment is Moment.PROMPT):
+            return 0.0
+        task = agent_tasks.of(self._sessions.env, run.agent) or AgentTask()
+        if not task.working:
+            return max(task.since, time.time() - _LOG_LAG_S)
+        return self._sessions.memory.of(run.agent).unanswered_since if loads_skill else 0.0
 
     def end_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
@@ -92,6 +110,26 @@ class TurnEnds:
             self._set_subagent_state(run.agent, working=False)
         else:
             self._finish([run.agent], run.home)
+
+    def follow_interrupt(self, run: HookRun) -> None:
+        """A hook reports an interrupt. Only the transcript tells whether an open call ran or was declined."""
+        at = time.time()
+        if transcripts.logs_cancelled_calls(run.event) and not run.event.subagent:
+            deadline = time.monotonic() + _LOG_LAG_S
+            while run.agent in self._calls.agents_in(run.agent) and time.monotonic() < deadline:
+                time.sleep(_LOG_POLL_S)
+                self._calls.follow(run.agent)
+        self.interrupt(run.agent, run.home, at=at)
+
+    def follow_exit(self, session: str, home: Checkout | None) -> None:
+        """One of several processes has left ``session``. If the turn ran only there, it is over."""
+        has_known_turn = bool(self._sessions.memory.of(session).turn_pids)
+        if has_known_turn and not session_processes.in_turn(self._sessions, session):
+            self.interrupt(session, home)
+
+    def ignore_logged_interrupt(self, session: str) -> None:
+        """Keep the turn running, although another terminal of the session logs an interrupt in the same transcript."""
+        self._foreign_interrupts[session] = time.time() + _LOG_LAG_S
 
     def interrupt(self, agent: str, home: Checkout | None, *, at: float = math.inf, error: str = "") -> None:
         """The person or ``error`` has stopped ``agent`` at that Unix time. What its calls wrote stays its own."""
@@ -124,6 +162,7 @@ class TurnEnds:
                 agent_tasks.forget(self._sessions.env, agent)
         self._working.pop(session, None)
         self._background.pop(session, None)
+        self._foreign_interrupts.pop(session, None)
 
     def finish_exited_teammates(self) -> None:
         """Give a lead the work of each teammate whose own process has gone without a last hook."""
@@ -141,12 +180,16 @@ class TurnEnds:
             self._notice_interrupt(agent)
 
     def _notice_interrupt(self, agent: str) -> None:
+        looked_at = time.time()
         activity = self._working.get(agent)
         if not activity or not activity.transcript:
             return
         interrupt = transcripts.last_interrupt(activity.dialect, activity.transcript)
-        if interrupt and interrupt.at > activity.at:
+        unanswered_since = self._sessions.memory.of(agent).unanswered_since
+        if interrupt and interrupt.at > max(activity.at, self._foreign_interrupts.get(agent, 0.0)):
             self.interrupt(agent, activity.home, at=interrupt.at, error=interrupt.error)
+        elif unanswered_since and transcripts.last_failed_prompt(activity.transcript) > unanswered_since:
+            self.interrupt(agent, activity.home, at=looked_at)
 
     def _close_turn(self, run: HookRun) -> None:
         if late_hook_s := DIALECTS[run.event.harness].late_hook_s:

@@ -40,9 +40,12 @@ class AgentMemory(msgspec.Struct, frozen=True, omit_defaults=True):
     # The ids of the worktrees in which it has worked.
     worktrees: tuple[str, ...] = ()
     log: TurnLog | None = None
+    # The processes that take part in its latest turn.
+    turn_pids: tuple[int, ...] = ()
+    # While that turn is no more than a prompt: a Unix time just before it. Otherwise 0.
+    unanswered_since: float = 0.0
     # As in `Actor`, for a subagent or a chosen name. Those have no stored record.
-    pid: int = 0
-    start: str = ""
+    processes: tuple[tuple[int, str], ...] = ()
     places: tuple[str, ...] = ()
     made: tuple[str, ...] = ()
     began: float = 0.0

@@ -19,7 +19,7 @@ from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.sessions import terminals
+from synapse_hub.guard.sessions import session_processes, terminals
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
 from synapse_hub.watch.histories import Histories
@@ -60,6 +60,8 @@ class Succession:
                 self._ends.end(replaced.name)
             return
         earlier = replaced or self._sessions.latest_in(process)
+        if earlier and session_processes.leave(self._sessions, earlier.name, process):
+            return  # it goes on in another terminal, and keeps its work
         if not earlier and event.source == "fork" and home:
             earlier = self._forked_from(event, process, home)
         if earlier and earlier.id and event.session and earlier.name.startswith(f"{event.harness}-"):
@@ -86,11 +88,12 @@ class Succession:
         if not DIALECTS[event.harness].silent_at_new_chat:
             return
         process, _ = agent_names.process_of(pid)
-        others = [one for one in self._sessions.known() if process and one.pid == process and one.id]
+        others = [one for one in self._sessions.known() if one.id and process in dict(one.processes)]
         idle = [one for one in others if one.id != event.session and self._sessions.actors.is_idle(one.name)]
         if idle and terminals.shows_chat(process, DIALECTS[event.harness]):
             for one in idle:
-                self._ends.end(one.name)
+                if not session_processes.leave(self._sessions, one.name, process):
+                    self._ends.end(one.name)
 
     def _forked_from(self, event: AgentEvent, process: int, home: Checkout) -> Actor | None:
         """The session on the command line, else the latest here. None if that still runs: it keeps its work."""

@@ -45,6 +45,11 @@ def size(transcript: str) -> int:
         return 0
 
 
+def logs_cancelled_calls(event: AgentEvent) -> bool:
+    """Does the sender keep a transcript that `cancelled` can read?"""
+    return DIALECTS[event.harness] is claude.DIALECT and size(of(event)) > 0
+
+
 def cancelled(transcript: str, call_id: str) -> Cancelled | None:
     """Only Claude Code logs this in a form that we read."""
     started = 0.0
@@ -66,6 +71,16 @@ def last_interrupt(dialect: Dialect, transcript: str) -> Interrupt | None:
         if error is not None:
             interrupts.append(Interrupt(_time(entry), error))
     return max(interrupts, default=None)
+
+
+def last_failed_prompt(transcript: str) -> float:
+    """When a prompt last failed to reach the model, in Unix seconds; 0 if none has. Only Claude Code logs this."""
+    failed_at = 0.0
+    for entry in _entries(transcript, *claude.FAILED_PROMPTS):
+        match entry:
+            case {"type": "system", "content": str(text)} if text.startswith(claude.FAILED_PROMPTS):
+                failed_at = _time(entry)
+    return failed_at
 
 
 def _time(entry: dict[str, Any]) -> float:

@@ -1,0 +1,53 @@
+"""A session that is open in two terminals ends with the last, and works while either is in a turn."""
+
+import pytest
+
+from synapse_git.agents.known_actors import Activity, ActorState
+from synapse_git.client.hub_actors import HubActors
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.support.waiting import until
+
+
+@pytest.fixture
+def first(box, repo):
+    box.done("synapse-git", "agents", "install", "claude")
+    agent = SimulatedAgent.started(box, route=OwnProcess)
+    agent.event("UserPromptSubmit", prompt="add a rebate")
+    agent.write("src/a.py")
+    return agent
+
+
+def continued(first):
+    return SimulatedAgent.started(first.box, session=first.session, route=OwnProcess, source="resume")
+
+
+def test_nothing_in_a_second_terminal_stops_the_first(box, first):
+    def works():
+        return HubActors(box.env).activities().get(first.name) is Activity.WORKING
+
+    second = continued(first)
+    second.play_turn("how far are you?", ["true"])
+    assert works()
+    second.event("UserPromptSubmit", prompt="and now?")
+    second.event("Interrupt")
+    assert works()
+    second.end_session(reason="clear")
+    second.start_session("cleared", source="clear")
+    assert works() and second.name != first.name
+    continued(first).exit()
+    assert works()
+
+    killed = continued(first)
+    box.done("synapse-git", "hub", "stop")
+    killed.exit(suddenly=True)
+    assert second.dry_run("git restore src/a.py").refusal
+    assert works()
+
+
+def test_a_turn_ends_with_its_process_and_the_session_with_the_last(box, first):
+    name, second = first.name, continued(first)
+    first.exit(suddenly=True)
+    until(lambda: HubActors(box.env).is_idle(name))
+    second.end_session()
+    assert HubActors(box.env).state(name) is ActorState.ENDED
