@@ -58,13 +58,13 @@ def test_two_agents_in_a_checkout(box: Box, harness: str, project: Path) -> None
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "cursor", "gemini"]))
 def test_a_session_hears_what_others_hold(box: Box, harness: str, project: Path) -> None:
-    """And by what name others know it. Nothing, where it is alone."""
+    """Nothing, where it is alone."""
     assert SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks).start_session().text == FREE
     claim(box, "ana", "docs", task="guide")
     first, second = (
         SimulatedAgent(box, project, "s2", program=harness, route=InstalledHooks).start_session().text.splitlines()
     )
-    assert first.startswith(f"You are {named(box, harness, 's2')} here. Others work in this checkout")
+    assert first.startswith("synapse-git: Others work in this checkout")
     assert second == "  ana: docs (for 59 min more at most)"
 
 

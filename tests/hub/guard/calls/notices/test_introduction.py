@@ -66,3 +66,24 @@ def test_it_offers_to_undo_a_left_over_turn_only_until_that_expires(box, repo, c
             store.put_fact("turn", key, None)
     (text,) = claude("weeks later").introductions
     assert "commit --of claude-1" in text and "undo claude-1" not in text
+
+
+def test_a_neighbours_whole_request_is_told_once_before_a_push_could_publish_its_commit(box, repo):
+    box.done("sh", "-ec", "git init -q --bare ../up.git; git remote add up ../up.git; git push -qu up main")
+    request = "Add a rebate for orders above one hundred euros, with a test and a changelog entry. Do not push it."
+    first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    first.event("UserPromptSubmit", prompt=request)
+    told = second.event("UserPromptSubmit", prompt="push the branch").told
+    assert told.count(request) == 1 and "synapse-git land up/main" in told and "You are" not in told
+    assert request in second.run("synapse-git status").result.out
+    assert request in [agent["request"] for agent in box.synapse("status", "--json").json()["agents"]]
+
+    first.play_turn("Commit a fee, but keep it local", ["git commit -q --allow-empty -m fee"])
+    assert "keep it local" in second.run("true").told
+    assert second.run("true").told == ""
+    first.event("UserPromptSubmit", prompt="Now the tax")
+    assert "Now the tax" in second.run("true").told
+
+    box.done("git", "config", "synapse.guard.showTask", "false")
+    assert "Now the tax" not in second.start_session(source="compact").told
+    assert not any(agent["request"] for agent in box.synapse("status", "--json").json()["agents"])

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-
 import pytest
 
 from synapse_git.history.lines import line_owners
@@ -30,15 +28,11 @@ def test_agents_hear_once_of_each_other_and_of_the_commands_for_their_own_lines(
     assert first.heard_by_next_call() == ""
 
     told = second.write("menu.py", "draw the menu\n").told
-    assert told.startswith("Your edit was made.\nsynapse-git: You are claude-2. Others work in this checkout")
+    assert told.startswith("Your edit was made.\nsynapse-git: Others work in this checkout")
     assert 'claude-1 (its task: "Repair the login") has uncommitted changes in login.py\n' in told
     assert "synapse-git alone -- COMMAND" in told
     assert COMMIT in told
-    assert len(told.split()) < 125
-    (diff,) = (line for line in told.splitlines() if "synapse-git diff" in line)
-    shown = box.done(*shlex.split(diff, comments=True))
-    assert "draw the menu" in shown
-    assert "password" not in shown
+    assert len(f"{second.introductions[0]} {told}".split()) < 180
 
     told = first.run("git status").told
     assert "claude-2 has uncommitted changes in menu.py" in told

@@ -1,0 +1,83 @@
+"""Keep an agent up to date on what the others in its checkout were asked, since its push publishes their commits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.base import digests, texts
+from synapse_git.repo import git, git_config, guard_settings, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.registry import top
+
+_MAX_PER_ANSWER = 3
+_MAX_COMMITS = 100
+
+
+def upstream(here: Checkout) -> str:
+    """Name the remote branch that the current one tracks, such as ``origin/main``, or ''. This starts no Git."""
+    config, branch = git_config.cached(here.git_dir), refs.branch(here.git_dir)
+    remote, ref = config.last(f"branch.{branch}.remote"), config.last(f"branch.{branch}.merge")
+    if not remote or not ref or remote.value == "." or ":" in remote.value:
+        return ""
+    return f"{remote.value}/{ref.value.removeprefix('refs/heads/')}"
+
+
+def quote(guard: Guard, agent: str, other: str, here: Checkout) -> str:
+    """Return the request of ``other`` for this hook's answer, and count it as told. '' if none may be shown."""
+    task = agent_tasks.of(guard.sessions.env, other)
+    if not task or not guard_settings.read(here).policy.show_task:
+        return ""
+    guard.sessions.notices.say(agent, "", [_key(top(other), task.request)])
+    return task.request
+
+
+def tell_of_new(guard: Guard, agent: str, here: Checkout) -> None:
+    """Say each request once whose commits a push from ``here`` may publish. Raises: CheckoutError."""
+    notices, told = guard.sessions.notices, 0
+    for other, task in _unheard(guard, agent, here):
+        name, key = texts.said(other), _key(other, task.request)
+        checked = f"{key} idle since {task.since}"
+        if task.working:
+            notices.say(agent, f'synapse-git: The task of {name}, not yours, is now: "{task.request}"', [key])
+        elif not notices.has_told(agent, checked) and _has_unpushed_commit(guard, other, here):
+            text = f'synapse-git: A push would publish commits of {name} too (its task: "{task.request}")'
+            notices.say(agent, text, [key])
+        else:
+            notices.first(agent, checked)  # it commits nothing more before its next turn
+            continue
+        told += 1
+        if told == _MAX_PER_ANSWER:
+            return
+
+
+def forget(guard: Guard, agent: str) -> None:
+    """The agent starts with a new context, in which it has read no request."""
+    notices = guard.sessions.notices
+    notices.forget_key(agent, *notices.told_keys(agent, "request of "))
+
+
+def _unheard(guard: Guard, agent: str, here: Checkout) -> Iterator[tuple[str, agent_tasks.AgentTask]]:
+    sessions = guard.sessions
+    others = [name for name in sessions.present_in(here.root) if name == top(name) and name != top(agent)]
+    if not others or not upstream(here) or not guard_settings.read(here).policy.show_task:
+        return
+    for other in others:
+        task = agent_tasks.of(sessions.env, other)
+        if task and task.request and not sessions.notices.has_told(agent, _key(other, task.request)):
+            yield other, task
+
+
+def _has_unpushed_commit(guard: Guard, agent: str, here: Checkout) -> bool:
+    listing = ("rev-list", f"--max-count={_MAX_COMMITS}", "HEAD", "--not", "--remotes", "--")
+    for commit in git.output(here.root, *listing, ok=(0, 128)).split():
+        maker = guard.authorship.author(here, "commit", commit).agent
+        if maker and agent_names.related(maker, agent):
+            return True
+    return False
+
+
+def _key(other: str, request: str) -> str:
+    """Keys are stored, so this one has only a digest of the text."""
+    return f"request of {other} {digests.of('sha256', request.encode(errors='replace')).hex()[:16]}"
