@@ -175,6 +175,7 @@ class GitReturns:
             for commit in commits
             for hunk in commit.take(added, removed)
         ]
+        hunks += self._of_reverts(draft, previous, added, removed)
         # Where the diff of several commits differs from theirs, it has other brackets, or takes a line for moved.
         is_explained = not any(map(is_significant, (added - removed) + (removed - added)))
         previous_id = previous.id if previous else ""
@@ -183,6 +184,31 @@ class GitReturns:
         if is_explained and has_known_writer:
             rest_owners = hunks[0].owners if hunks else self._owners_now(commits[0].owners, commits[0].at, draft)
         return [*hunks, _hunk(rest_owners, added, removed, is_whole=is_whole)]
+
+    def _of_reverts(
+        self, draft: Draft, previous: TreeEntry | None, added: Counter[bytes], removed: Counter[bytes]
+    ) -> Iterator[Undone]:
+        """Take the lines of agents' reverts out of ``added`` and ``removed``. They were never seen uncommitted."""
+        objects = self._tree.objects
+        for revert, parent in self.head_path.reverts:
+            before, after = objects.entry(parent, draft.path), objects.entry(revert.commit, draft.path)
+            maker = makers.of(self._store, "commit", revert.commit) if before != after else None
+            if not maker or not maker.agent or not self._is_uncommitted(revert.commit, draft):
+                continue
+            change = self._change(before, after)
+            its_added, its_removed = added & Counter(change.added), removed & Counter(change.removed)
+            added -= its_added
+            removed -= its_removed
+            is_whole_change = (before, after) == (draft.reading.base, previous)  # a deletion has no lines
+            if its_added or its_removed or is_whole_change:
+                owners = self._owners_now(frozenset({Writer((maker.agent,))}), maker.at, draft)
+                yield _hunk(owners, its_added, its_removed)
+
+    def _is_uncommitted(self, commit: str, draft: Draft) -> bool:
+        """Has a reset just taken ``commit`` off the branch?"""
+        tips = [self._old_head, *self.head_path.reset_commits(draft.cause.began)]
+        listing = ["rev-list", "--ignore-missing", *filter(None, tips), "--not", "HEAD", "--"]
+        return commit.encode() in uncommitted.ask(self._tree.root, listing).split()
 
     @cached_property
     def _has_left_files_behind(self) -> bool:

@@ -13,6 +13,7 @@ _MAX_MOVES = 200
 _ADVANCES = ("commit:", "commit (merge):", "merge ", "pull", "cherry-pick:", "revert:")
 # How it names those that touch neither the files nor the index: `git update-ref`, and a push into the checkout.
 _REF_UPDATES = ("", "push")
+_REVERTS = ("revert:", "commit: Revert ")
 
 
 class HeadPath:
@@ -53,6 +54,12 @@ class HeadPath:
         """The last commit that was made of the checkout's files before any other move, '' for none."""
         own = [*takewhile(_commits_the_files, self._moves or ())]
         return own[-1].commit if own else ""
+
+    @cached_property
+    def reverts(self) -> list[tuple[refs.LogEntry, str]]:
+        """The recent commits of ``git revert``, each with its parent. After a conflict, only the subject tells."""
+        moves = pairwise(self._log)
+        return [(move, earlier.commit) for move, earlier in moves if move.message.startswith(_REVERTS)]
 
     def has_bypassed_files(self, head: str) -> bool:
         """Did HEAD come to ``head`` by a mere update of its ref? One from another worktree is not in this reflog."""
