@@ -146,6 +146,9 @@ def test_commit_says_whether_a_command_has_run_on_its_version(project):
     project.edit("ana", "long.txt", "line 4\n", "more by ana\n")
     report = project.synapse("commit", "-m", "two", "--of", "ana")
     assert "may be untested" in report and "`alone` ran" not in report
+    project.edit("ana", "long.txt", "line 6\n", "broken by ana\n")
+    assert project.box.synapse("alone", "--of", "ana", "--", "false").code == 1
+    assert "failed on these very files" in project.synapse("commit", "-m", "three", "--of", "ana")
 
 
 def test_one_missing_function_gives_one_note(project):
