@@ -18,13 +18,17 @@ from synapse_git.repo.mainlines import Mainline
 
 
 class Result(NamedTuple):
-    """``sides``: each side and base, by the party that stands for it in ``conflicts``, ``gaps`` and ``breaks``."""
+    """``sides``: each side and base, by the party that stands for it in ``conflicts``, ``gaps`` and ``breaks``.
+
+    ``changelogs``: as for `search.Found`.
+    """
 
     conflicts: list[Conflict]
     gaps: list[Gap]
     sides: dict[Party, Side]
     breaks: list[Conflict]
     left_out: list[LeftOut]
+    changelogs: list[str]
 
 
 def target(here: Checkout, known: Bases, line: Mainline) -> Side:
@@ -61,10 +65,12 @@ def find(
     groups = [(into, readable)] if into else _grouped(here, known, readable)
     by_party = {side.party: side for side in (*given, *(base for base, _ in groups))}
     limit, left_out = TimeLimit(), list[LeftOut]()
+    changelogs = set[str]()
     for base, members in groups:
         found = search.find(here, base, members, concerns, by_forge=by_forge)
         broken, unfinished = breaks.find(here, known, base, members, concerns, limit)
         left_out += unfinished
+        changelogs |= found.changelogs
         for conflict in (*found.conflicts, *broken):
             is_guess = not into and _may_never_meet(known, by_party[conflict.ours], by_party[conflict.theirs])
             marked = msgspec.structs.replace(conflict, caveat="unclear_base") if is_guess else conflict
@@ -72,7 +78,7 @@ def find(
         gaps |= {gap.side: gap for gap in found.gaps}
     with_files = [conflict for conflict in conflicts.values() if conflict.files]
     with_breaks = [conflict for conflict in conflicts.values() if conflict.breaks]
-    return Result(with_files, [*gaps.values()], by_party, with_breaks, left_out)
+    return Result(with_files, [*gaps.values()], by_party, with_breaks, left_out, sorted(changelogs))
 
 
 def _may_never_meet(known: Bases, ours: Side, theirs: Side) -> bool:

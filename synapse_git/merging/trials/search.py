@@ -31,8 +31,11 @@ _CACHED_BLOBS = 500
 
 
 class Found(NamedTuple):
+    """``changelogs``: those at which Git would stop, while `land` keeps the entries of both sides."""
+
     conflicts: list[Conflict]
     gaps: list[Gap]
+    changelogs: set[str]
 
 
 def find(
@@ -98,6 +101,7 @@ class _Search:
         self._read = lru_cache(_CACHED_BLOBS)(merger.read_one)
         self._stopped: list[Stopped] = []
         self._gaps: list[Gap] = []
+        self._changelogs: set[str] = set()
 
     def run(self, sides: Sequence[Side]) -> Found:
         ahead = self._merge_with_base(self._with_changes_committed(sides))
@@ -114,7 +118,7 @@ class _Search:
             files[party(merge.ours), party(merge.theirs)] = found
         for ours, theirs, clash in self._numbers_taken_twice(ahead):
             files.setdefault((party(ours), party(theirs)), []).append(clash)
-        return Found([Conflict(*pair, tuple(found)) for pair, found in files.items()], self._gaps)
+        return Found([Conflict(*pair, tuple(found)) for pair, found in files.items()], self._gaps, self._changelogs)
 
     def _with_changes_committed(self, sides: Sequence[Side]) -> list[Side]:
         commits = []
@@ -136,6 +140,7 @@ class _Search:
             conflicts, resolved = self._resolve_changelogs(merged.conflicts)
             if self._concerns(side) or self._concerns(self._base):
                 self._stopped.append(Stopped(side, self._base, conflicts))
+                self._changelogs.update(merged.conflicts.keys() - conflicts.keys())
             merged_sides.append((side, set(conflicts)))
             new_commits.append(NewCommit([own_base, side.commit], merged.tree, resolved))
         commits = self._merger.commit(new_commits)
@@ -189,7 +194,9 @@ class _Search:
                 conflicts = merged.conflicts
             contested = first.contested | second.contested
             own = {path: stages for path, stages in conflicts.items() if path not in contested}
-            self._stopped.append(Stopped(first.side, second.side, self._resolve_changelogs(own)[0]))
+            left, _ = self._resolve_changelogs(own)
+            self._stopped.append(Stopped(first.side, second.side, left))
+            self._changelogs.update(own.keys() - left.keys())
 
     def _concerned_pairs(self, ahead: Sequence[_Ahead]) -> Iterator[tuple[_Ahead, _Ahead]]:
         marked = [(one, self._concerns(one.side)) for one in ahead]
