@@ -203,6 +203,8 @@ def _commits_of(commits: Sequence[NamedCommit], harms: Sequence[Harm]) -> Sequen
 
 def _named(commits: Sequence[NamedCommit]) -> str:
     noun = "commit" if len(commits) == 1 else "commits"
+    if commits and all(commit.is_repeat for commit in commits):
+        return f"{len(commits)} {noun} named above"
     return f"{noun} {phrases.subjects(commits)}"
 
 

@@ -13,7 +13,7 @@ from synapse_hub.guard.rules.model.facts import ChangedLines, Claimed, GitChange
 from synapse_hub.guard.rules.model.owners import Owner
 from synapse_hub.guard.rules.verdicts.decision import Decision, Ruling
 from synapse_hub.guard.rules.verdicts.objections import Final
-from synapse_hub.guard.rules.wording import advice, git_changes, holder_advice, phrases, reasons
+from synapse_hub.guard.rules.wording import advice, git_changes, holder_advice, phrases, reasons, repeated_commits
 from synapse_hub.guard.rules.wording.holder_advice import SCOPE_CONFLICT, Reader
 
 # A wait ends with the turns of these files' writers, so it need not name every file.
@@ -22,7 +22,7 @@ _MAX_AWAITED_FILES = 10
 
 def explain(decision: Decision, reader: Reader) -> Explanation:
     """Word a decision that is not to allow. The way to an approval is for the caller to add."""
-    parts = [_of_ruling(ruling, reader) for ruling in decision.rulings]
+    parts = [_of_ruling(ruling, reader) for ruling in repeated_commits.marked(decision).rulings]
     lines = _each_once(line for part in parts for line in (part.reason, *part.details))
     code = next((part.code for part in parts if part.code), "")
     ways = _each_once(way for part in parts for way in part.ways)

@@ -59,17 +59,26 @@ def paths(given: Sequence[str], most: int = _MAX_NAMED_FILES) -> str:
 def commits(named: Sequence[NamedCommit]) -> str:
     """Such as ``"Add a review fix" (Carla)``. A commit of an agent has the agent's name instead of Git's author."""
     described = []
-    for commit in named[:_MAX_NAMED_COMMITS]:
+    for commit in named:
         maker = commit.owner.name or commit.owner.giver or commit.author
         if commit.owner.relation is Relation.LEFT_OVER:
             maker = "an earlier session"
         described.append(f"{title(commit.subject)} ({texts.said(maker, most=_MAX_TITLE_CHARACTERS)})")
-    return texts.few(described, _MAX_NAMED_COMMITS, len(named))
+    return _each_once(named, described)
 
 
 def subjects(named: Sequence[NamedCommit]) -> str:
     """Such as ``"Add a tax", "Add a fee"``."""
-    return texts.few([title(commit.subject) for commit in named], _MAX_NAMED_COMMITS)
+    return _each_once(named, [title(commit.subject) for commit in named])
+
+
+def _each_once(named: Sequence[NamedCommit], described: Sequence[str]) -> str:
+    """List the commits by their descriptions, and only count those that the message has listed before."""
+    new = [text for commit, text in zip(named, described, strict=True) if not commit.is_repeat]
+    parts = [texts.few(new, _MAX_NAMED_COMMITS)] if new else []
+    if repeats := len(named) - len(new):
+        parts.append(f"{repeats} named above")
+    return ", and ".join(parts)
 
 
 def title(text: str) -> str:

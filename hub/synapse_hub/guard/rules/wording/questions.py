@@ -25,7 +25,7 @@ from synapse_hub.guard.rules.model.facts import (
 )
 from synapse_hub.guard.rules.verdicts.decision import Decision
 from synapse_hub.guard.rules.verdicts.objections import Objection
-from synapse_hub.guard.rules.wording import deeds, git_changes, reasons, shown_ids
+from synapse_hub.guard.rules.wording import deeds, git_changes, reasons, repeated_commits, shown_ids
 from synapse_hub.guard.rules.wording.deeds import Deed
 from synapse_hub.guard.rules.wording.holder_advice import Reader
 from synapse_hub.guard.sessions.registry import top
@@ -45,7 +45,7 @@ def of(decision: Decision, reader: Reader, add_contents: AddContents) -> list[St
     """List what the person has to approve. What no live agent holds is asked about as theirs."""
     stakes = []
     by_holder = defaultdict[str, list[Deed]](list)
-    for ruling in decision.rulings:
+    for ruling in repeated_commits.marked(decision).rulings:
         objection = ruling.objection
         persons = tuple(harm for harm in objection.harms if not harm.holder.is_live)
         is_only_persons = persons == objection.harms
