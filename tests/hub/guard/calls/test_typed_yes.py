@@ -77,6 +77,14 @@ def test_the_word_covers_what_was_shown_and_one_retry(box, repo, chat):
     assert box.done("synapse-git", "turns", "--all").count("allow") == 0
 
 
+def test_the_call_to_repeat_is_shown_whole(chat):
+    command = f"{RESET}\necho {'long  ' * 100}end"
+    chat.run(command)
+    chat.read_and_answer()
+    chat.run("true")
+    assert f"Repeat exactly the same call:\n{command}" in chat.agent.heard()
+
+
 def test_only_the_rest_of_a_half_run_line_is_shown(box, chat):
     rest = "git commit -qm second"
     assert "do not repeat all of it" in chat.run(f"git commit -q --allow-empty -m first && git add -A && {rest}")
