@@ -94,7 +94,7 @@ class ConflictNotices:
         news, keys = [], list[str]()
         for found in conflicts:
             untold = [item for item in _items(found) if prefix + _key(found, item) not in told]
-            if own := [item for item in untold if self._is_own(agent, here, item)]:
+            if own := [item for item in untold if self._is_own(agent, here, item, found.theirs)]:
                 files = tuple(item for item in own if isinstance(item, Clash))
                 breaks = tuple(item for item in own if isinstance(item, Break))
                 news.append(_narrowed(found, files, breaks))
@@ -103,17 +103,24 @@ class ConflictNotices:
             self._notices.say(agent, self._text(agent, here, directory, news), keys[:_MAX_KEYS])
         return True
 
-    def _is_own(self, agent: str, here: Checkout, item: Clash | Break) -> bool:
+    def _is_own(self, agent: str, here: Checkout, item: Clash | Break, theirs: Party) -> bool:
         """A file concerns those who wrote to it. A committed one also concerns whoever commits or pushes here."""
         recorder = self._guard.work.checkout(here).recorder
         path = from_wire(item.our_path if isinstance(item, Break) else item.path)
         state = recorder.store.file(recorder.id, path)
         if state and any(owner.may_be(agent) for owner in state.ownership.owners):
             return True
-        if agent in self._publishing and state is None:
+        # After a split it commits on the other side, although its session stays here.
+        works_there = bool(theirs.worktree) and self._guard.sessions.may_work(agent, from_wire(theirs.worktree))
+        if agent in self._publishing and state is None and (theirs.is_base or not works_there):
             return True
-        entries = recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)
-        return any(stored.entry.writer.may_be(agent) and not stored.entry.moved for stored in entries)
+        for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES):
+            entry = stored.entry
+            if entry.undone and works_there and any(owner.may_be(agent) for owner in entry.owners):
+                return False  # the split has taken its lines out of this file
+            if entry.writer.may_be(agent) and not entry.moved:
+                return True
+        return False
 
     def _text(self, agent: str, here: Checkout, directory: str, conflicts: Sequence[Conflict]) -> str:
         """Those that the agent can do something about come first."""
