@@ -162,12 +162,14 @@ class GuardDenied(Evidence, frozen=True, tag="guard_denial"):
     """A change was refused. ``moved``: nothing was refused, the files had changed already.
 
     ``reason_text``: what its author was told, if no claim was in the way.
+    ``warned``: it was a push that went on after a warning.
     """
 
     action: str
     paths_total: int
     moved: bool = False
     reason_text: str = ""
+    warned: bool = False
 
 
 class GuardOverridden(Evidence, frozen=True, tag="guard_override"):
@@ -175,6 +177,7 @@ class GuardOverridden(Evidence, frozen=True, tag="guard_override"):
 
     ``paths`` are the first of the ``paths_total`` that the ``holders`` hold, of ``changed_total``; where none does, of
     all. Whether the change was then made is Git's to know.
+    ``call_s``: an approval is recorded when its call ends, so many seconds after that began.
     """
 
     action: str
@@ -182,6 +185,7 @@ class GuardOverridden(Evidence, frozen=True, tag="guard_override"):
     reason_text: str
     spooled_at: float | None = None
     changed_total: int = 0
+    call_s: float = 0.0
 
 
 class ForeignEditSeen(Evidence, frozen=True, tag="foreign_edit"):
@@ -198,7 +202,7 @@ class WorkLost(Evidence, frozen=True, tag="work_lost"):
     """``agent`` undid uncommitted work of ``owners``, which survives nowhere else. An empty name is the person's.
 
     ``reason_text``: by which command; ``fix``: how it comes back, '' if the hub has put it back; ``entry``: its number
-    in the edit history.
+    in the edit history. ``approved``: the person had approved it.
     """
 
     paths_total: int
@@ -206,6 +210,7 @@ class WorkLost(Evidence, frozen=True, tag="work_lost"):
     reason_text: str
     fix: str
     entry: int
+    approved: bool = False
 
 
 class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):

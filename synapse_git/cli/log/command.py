@@ -19,6 +19,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.log.lines import Event
+from synapse_git.cli.log.narrator import with_approvals_first
 from synapse_git.cli.log.story import Story
 from synapse_git.client import hub_client
 
@@ -63,7 +64,8 @@ def log(context: Context, limit: int | None, following: bool, everywhere: bool, 
     story = Story(context, everywhere=everywhere, verbose=verbose)
     of_journal, after = _newest(context, limit, story.of_events)
     # A merge keeps the journal's own order, also where its clock was set back.
-    for line in _last(list(heapq.merge(of_journal, story.new_happenings(), key=lambda line: line.at)), limit):
+    merged = heapq.merge(of_journal, story.new_happenings(), key=lambda line: line.at)
+    for line in _last(with_approvals_first(merged), limit):
         output.result(str(line))
     if following:
         output.flush()

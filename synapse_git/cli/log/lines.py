@@ -119,6 +119,8 @@ def _guard_denied(event: Event) -> str:
     if event.get("moved"):
         mover = event["agent"] or "somebody"
         return f"{mover} moved {_changed(event)} to other commits{_owners(event)}"
+    if event.get("warned"):
+        return f"{_was(event)} warned about a push of {_changed(event)}{_owners(event)}"
     if event.get("action") == refusals.DECLINED:
         return f'{event["agent"]} asked {event["person"]}, and was declined: "{event["reason_text"]}"'
     if why := event.get("reason_text"):
@@ -164,6 +166,8 @@ def _foreign_edit(event: Event) -> str:
 def _lost(event: Event) -> str:
     how = f" ({event['reason_text']})" if event["reason_text"] else ""
     way = event["fix"] or "It was put back"
+    if event.get("approved"):
+        return f"{event['agent']} removed {event['work']} in {_changed(event)}{how}, as approved. {way}"
     return f"{event['agent']} took away {event['work']} in {_changed(event)}{how}. {way}"
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
 from synapse_git.agents import agent_names
@@ -21,12 +21,16 @@ _FOLD_S = 600.0
 
 @dataclass
 class Line:
-    """``place``: the repository, where several are shown. ``times``: 0 if a later line has replaced it."""
+    """``place``: the repository, where several are shown. ``times``: 0 if a later line has replaced it.
+
+    ``approves_from``: for an approval, when its call began.
+    """
 
     at: float
     text: str
     place: str = ""
     times: int = 1
+    approves_from: float = 0.0
 
     def __str__(self) -> str:
         repeats = f" ({self.times} times)" if self.times > 1 else ""
@@ -80,6 +84,8 @@ class Narrator:
             return self._denied(event, Line(event["at"], text))
         if text and event["kind"] == "guard_denial":
             return self._refused(event, Line(event["at"], text))
+        if text and event.get("call_s"):
+            return Line(event["at"], text, approves_from=event["at"] - event["call_s"])
         return Line(event["at"], text) if text else None
 
     def _follow_run(self, event: Event) -> str:
@@ -161,6 +167,23 @@ class Narrator:
         if self.amends:
             self._refusal_lines[line.text] = line
         return line
+
+
+def with_approvals_first(told: Iterable[Line]) -> list[Line]:
+    """Move each approval in front of what its call did. The hub learns of one only when the call has run."""
+    ordered: list[Line] = []
+    for line in told:
+        position = len(ordered)
+        while line.approves_from and position and _may_follow(ordered[position - 1], line.approves_from):
+            position -= 1
+            line.at = ordered[position].at
+        ordered.insert(position, line)
+    return ordered
+
+
+def _may_follow(line: Line, moment: float) -> bool:
+    """Git's reflog, from which commits and pushes are read, counts whole seconds."""
+    return line.at >= moment or line.at == int(moment)
 
 
 def _is_internal(claim: Event) -> bool:

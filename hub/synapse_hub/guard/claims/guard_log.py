@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import Any
 
 from synapse_git.base import texts, unchecked_changes
 from synapse_git.base.constants import MAX_NOTE_BYTES
@@ -32,9 +33,9 @@ class GuardLog:
         """For a refusal that no claim has caused. The check of the claims logs its own."""
         self._record(GuardDenied, agent, here, action.value, text)
 
-    def approval(self, agent: str, here: Checkout | None, question: str) -> None:
-        """A call has run with the person's yes to ``question``."""
-        self._record(GuardOverridden, agent, here, "allowed", question.replace("\n", " "), _MAX_QUESTION)
+    def approval(self, agent: str, here: Checkout | None, question: str, call_s: float = 0.0) -> None:
+        """A call has run with the person's yes to ``question``. It began ``call_s`` seconds ago."""
+        self._record(GuardOverridden, agent, here, "allowed", question.replace("\n", " "), _MAX_QUESTION, call_s=call_s)
 
     def declined(self, agent: str, here: Checkout | None, question: str) -> None:
         """The agent's program was to ask the person, and the call has not run."""
@@ -72,6 +73,7 @@ class GuardLog:
         action: str,
         text: str,
         most: int = _MAX_REFUSAL,
+        **fields: Any,
     ) -> None:
         event = kind(
             at=0.0,
@@ -83,5 +85,6 @@ class GuardLog:
             action=action,
             paths_total=0,
             reason_text=texts.said(text.partition("\n")[0], most=most),
+            **fields,
         )
         self._services.hub.transact(RecordEvent(event))

@@ -47,7 +47,7 @@ def news(event: Event, reader: Reader) -> News | None:
             kind, text = "override", _let_through(event, reader)
         case ForeignEditSeen(may_be_own=False) if not _is_by_hand(event):
             kind, text = "conflict", f"changed {_what(event)} while {_holders(event, reader, 'was')} working on it"
-        case WorkLost():
+        case WorkLost(approved=False):  # an approval has a line of its own
             lost = f"{reader.work_of(event.owners)} in {_listed(event.paths, event.paths_total)}"
             text = f"took away {lost}. {event.fix or 'It was put back'}"
             return News(event.at, "conflict", reader.name(event.agent), text, event.worktree)

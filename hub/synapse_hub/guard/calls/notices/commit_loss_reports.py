@@ -32,6 +32,7 @@ def report(guard: Guard, here: Checkout, loss: LostCommits, *, since: float) -> 
         reason_text="",
         fix=texts.said(_way_back(loss), most=None),
         entry=0,
+        approved=loss.approved,
     )
     guard.services.hub.transact(RecordEvent(event))
 
