@@ -15,17 +15,15 @@ from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules.branches import rev_lists
-from synapse_hub.guard.rules.commands import own_commands, resolve
+from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.rules.model.facts import AtWork, Conflict, Fact, HeadMove, Update
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import (
     UNKNOWN_REVISION,
-    Commits,
     Discards,
     Merges,
     MovesHead,
     Requires,
-    Rewinds,
 )
 
 # Agents that may write a file at any moment.
@@ -183,15 +181,14 @@ def _has_local_commits(here: Checkout, source: str) -> bool:
 
 def _has_committed(scene: Scene, here: Checkout) -> bool:
     """May the command line have made a commit before this step?"""
-    if any(step.name == own_commands.COMMIT for step in scene.earlier):
-        return True
-    return any(isinstance(effect, Commits | Merges | Rewinds) for _, effect in scene.earlier_effects(here))
+    line = scene.expected_refs(here)
+    return bool(line.head.parent) or not line.head.is_exact or line.head.commit != line.present.head
 
 
 def _has_switched(scene: Scene, here: Checkout) -> bool:
     """Does the step run on another branch than the present one?"""
-    moves = [effect for _, effect in scene.earlier_effects(here) if isinstance(effect, MovesHead)]
-    return any(move.how in ("switch", "new branch") and move.target != refs.branch(here.git_dir) for move in moves)
+    line = scene.expected_refs(here)
+    return not line.is_certain or line.present_name(line.current) != line.present.branch
 
 
 def _as_upstream(here: Checkout, source: str) -> str:
