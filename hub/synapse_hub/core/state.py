@@ -273,6 +273,8 @@ def denial_key(event: events.Evidence) -> str:
             what = f"wait for {event.task_id}"
         case events.ClaimDenied():
             what = event.task_id
+        case events.GuardDenied(warned=True):
+            what = f"warning about {event.action}"
         case events.GuardDenied():
             what = event.reason_text or event.action
         case events.GuardOverridden():

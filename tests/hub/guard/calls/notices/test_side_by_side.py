@@ -56,7 +56,7 @@ def test_a_revert_stays_its_makers_after_a_reset(box, agents):
     ana.run("git reset -q --soft HEAD~")
     assert {"-more", "-new"} <= set(box.done("synapse-git", "diff", ana.name).splitlines())
     ana.run("git reset -q --hard")
-    box.done("git", "revert", "--no-edit", "HEAD")
+    box.done("git", "-c", "core.hooksPath=/dev/null", "revert", "--no-edit", "--signoff", "HEAD")
     ana.run("git reset -q --soft HEAD~")
     assert "-more" in box.done("synapse-git", "diff", "you")
 
