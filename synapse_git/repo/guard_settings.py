@@ -254,7 +254,7 @@ def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
         else:
             unknown.append(table)
     errors = [f"{path}: {mistake}. Fix the file" for mistake in mistakes]
-    return TrackedFile(values, errors, remarks, _upgrade_warning(path, unknown), team)
+    return TrackedFile(values, errors, remarks, _unknown_keys_warning(path, unknown), team)
 
 
 def _team_name(entries: Mapping[str, object]) -> str:
@@ -320,10 +320,15 @@ def _folded(key: str) -> str:
     return key.lower().replace("_", "").replace("-", "")
 
 
-def _upgrade_warning(path: str, unknown: Sequence[str]) -> str:
+def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
     if not unknown:
         return ""
     names = texts.few([texts.said(key) for key in unknown])
+    if any(_folded(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
+        return (
+            f"{path}: this release ignores {names}. This file cannot set up a team. "
+            "To start one: synapse-git team init NAMESPACE    To join one: synapse-git team join URL"
+        )
     warning = f"{path}: this release ignores {names}, which a newer one may know. Upgrade synapse-git"
     for key in unknown:
         if setting := settings.ALL.get(f"synapse.{_folded(key)}"):

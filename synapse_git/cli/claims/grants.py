@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from synapse_git.agents import agent_names
@@ -33,7 +33,10 @@ def check_protection(context: Context, granted: ClaimReply) -> None:
             "note: nothing stops others' commits yet, since the hooks are not installed: synapse-git install"
         )
     with suppress(SynapseError):  # the grant stands, even if the hub has stopped since
-        for note in (*_overlaps_with_shared(context, granted), *_holders_in_other_worktrees(context, granted)):
+        notes = list(_overlaps_with_shared(context, granted))
+        if granted["worktree"]:
+            notes += _holders_in_other_worktrees(context, granted["owner"], claiming.paths_of(granted), "also holds")
+        for note in notes:
             output.message(f"note: {note}")
 
 
@@ -55,17 +58,29 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
         )
 
 
-def _holders_in_other_worktrees(context: Context, granted: Claim) -> list[str]:
+def mention_other_worktrees(context: Context, paths: Sequence[str]) -> None:
+    """For `check`: name those who hold ``paths`` in another worktree, although they are free here."""
+    here = context.checkout
+    if not here.namespace() or here.shares():
+        return
+    with suppress(SynapseError):  # the verdict stands, even if the hub has stopped since
+        for note in _holders_in_other_worktrees(context, context.agent, paths, "holds"):
+            output.message(f"note: {note}")
+
+
+def _holders_in_other_worktrees(context: Context, agent: str, paths: Sequence[str], verb: str) -> list[str]:
     """Name those who hold the same files in another worktree, where a plain claim does not count."""
-    if not granted["worktree"] or not os.path.isdir(f"{context.checkout.outer.common_dir}/worktrees"):
+    here = context.checkout
+    if not os.path.isdir(f"{here.outer.common_dir}/worktrees"):
         return []
+    tree = here.tree()
     notes = []
-    for other in hub_client.claims(context.hub, namespace=granted["namespace"]):
-        if not _is_rival(other, granted) or not (common := _common_paths(other, granted)):
+    for other in hub_client.claims(context.hub, namespace=here.namespace()):
+        if not _is_rival(other, agent, tree) or not (common := _common_paths(claiming.paths_of(other), paths)):
             continue
         files = output.listed(path_display.spelling().all(common))
         place = worktree_setup.root_of(context, other["worktree"]) or "another worktree"
-        notes.append(f"{texts.said(other['owner'])} also holds {files}, in {place}")
+        notes.append(f"{texts.said(other['owner'])} {verb} {files}, in {place}")
         if len(notes) == _MAX_NAMED_HOLDERS:
             break
     if notes:
@@ -73,18 +88,18 @@ def _holders_in_other_worktrees(context: Context, granted: Claim) -> list[str]:
     return notes
 
 
-def _is_rival(other: Claim, granted: Claim) -> bool:
-    if other["worktree"] in ("", NAMES_TREE, granted["worktree"]):
+def _is_rival(other: Claim, agent: str, tree: str) -> bool:
+    if other["worktree"] in ("", NAMES_TREE, tree):
         return False
     if ClaimKind.of(other["task_id"]) is ClaimKind.LANDING:
         return False
-    return "process" in other or not agent_names.related(other["owner"], granted["owner"])
+    return "process" in other or not agent_names.related(other["owner"], agent)
 
 
-def _common_paths(first: Claim, second: Claim) -> list[str]:
-    """List the paths of either claim that the other one covers."""
+def _common_paths(first: Sequence[str], second: Sequence[str]) -> list[str]:
+    """List the paths of either list that the other one covers."""
     common = set[str]()
     for inner, outer in ((first, second), (second, first)):
-        held = set(claiming.paths_of(outer))
-        common.update(path for path in claiming.paths_of(inner) if held.intersection(repo_paths.upwards(path)))
+        held = set(outer)
+        common.update(path for path in inner if held.intersection(repo_paths.upwards(path)))
     return sorted(common)
