@@ -2,6 +2,9 @@
 
 Whatever waits when the writer wakes is decided one after another on a candidate, written down in one transaction, then
 published and answered. Readers take the published state and never wait.
+
+Messages are synced like claims. All events share one hash chain, so an unsynced message would either stay hidden until
+the next claim, or be shown and then lost in a power cut.
 """
 
 from __future__ import annotations

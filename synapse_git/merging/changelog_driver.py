@@ -2,6 +2,8 @@
 
 `land` has checked that the branch as a whole only adds entries. Its single commits may do more, such as rewording an
 entry that now stands next to one of main.
+
+Git's ``union`` driver would also keep a new release heading, and both versions of a reworded entry.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 A commit is inherited if another branch had it when this one was created from that branch or
 rebased onto it. Without such evidence in the reflogs, it is the branch's own.
+
+A rebased copy stays inherited, or the ``git rebase main`` that `land` advises would end the protection.
 """
 
 from __future__ import annotations

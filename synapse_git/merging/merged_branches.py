@@ -1,4 +1,8 @@
-"""Find out how much of a branch is merged, also after a squash or a rebase. Only Git's own merge counts as proof."""
+"""Find out how much of a branch is merged, also after a squash or a rebase. Only Git's own merge counts as proof.
+
+A revert is looked for in each later commit of main, because later edits hide it at the tip. Only first parents are
+searched: a commit on a side line that never had the change would look like its revert.
+"""
 
 from __future__ import annotations
 

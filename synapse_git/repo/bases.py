@@ -2,6 +2,8 @@
 
 All that compares, lands or removes a branch asks here. Only `land --pr` knows more: ``--into``, the open pull request,
 and the lower branch of a stack.
+
+An inferred base is not stored, since a rebase may change it.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
 """Where the user keeps Git's global and system configuration, remembered for each repository.
 
 Environment variables say that, and the hub's own are those of whoever started it. So the user's are written down in the
-state directory, where a sandbox cannot change them. Decision 0038 says whose environment counts as the user's.
+state directory, where a sandbox cannot change them.
+
+Only the shell of `install` counts as the user's, and an agent's program that no other agent has started. Scripts set
+``GIT_CONFIG_GLOBAL=/dev/null`` for a single call, and storing that would make the history copy excluded files.
+``HOME`` is not followed: people change it to give an agent another account, and not to drop the guard's settings.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Share a journal between hubs through PostgreSQL. The leader appends, and the standbys copy and wait to take over.
 
 Each hub also keeps a copy in its SQLite file. It starts from that copy, and keeps it when it leaves the database.
+
+The leader holds a lease in the database, which each append checks in its own transaction. It checks again before it
+answers, because a paused process would otherwise answer from stale state.
 """
 
 from __future__ import annotations

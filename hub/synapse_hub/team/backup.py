@@ -1,4 +1,8 @@
-"""Export and import a hub: its journal, and on request its key and ``hub.toml``, by which its team knows it."""
+"""Export and import a hub: its journal, and on request its key and ``hub.toml``, by which its team knows it.
+
+The key is optional because existing scripts may put exports where others can read them. After a team's import, epochs
+continue from the clock: a fixed jump would repeat them if one backup were restored twice.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Send requests to peers, and track which of them answer. It is a circuit breaker for whoever can go on without."""
+"""Send requests to peers, and track which of them answer. It is a circuit breaker for whoever can go on without.
+
+Checks stop waiting after two timeouts, since one may be a lost packet. Claims and releases always ask, or a script
+would fail just after the network has returned.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 First all that a peer lacks in the namespaces that the two share, then what changes. Each batch ends with how far that
 is. Nothing is queued for a peer: it has a position in the logs of `claim_relay` and `outline_relay`.
+
+A feed is reopened every ten minutes to compare the clocks, on which cached leases depend. Its cursor ends with the
+owner's process, since outlines are not stored and the journal may have been restored.
 """
 
 from __future__ import annotations

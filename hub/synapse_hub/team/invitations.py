@@ -1,6 +1,9 @@
 """Tokens that admit machines to a team, and the owner's record of them.
 
 A token is the fingerprint of the owner's certificate and a random secret. Only a hash of the secret is stored.
+
+Invitations are in neither the journal nor a backup. A restore would revive revoked tokens, and an older standby stops
+at an event that it does not know.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A signature covers the method, the target, the body and every header that means something to a hub. It names who signed,
 for whom and when, and a nonce that counts once. Keys, clock and remembered nonces are arguments. Spec: INV-CK-2
+
+Only this one form is accepted, because the general library spends most of its time parsing. A test has that library
+verify our signatures.
 """
 
 from __future__ import annotations

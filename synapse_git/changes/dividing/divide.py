@@ -1,7 +1,6 @@
 """The one decision on whether some changes can stand without the others.
 
 `commit`, `undo`, `split`, `alone` and `diff` all ask it.
-docs/reference/changes.md has the rules, and docs/decisions/0028-one-function-divides.md the reasons.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """Divide one change of a text file among the steps that may have made it, by comparing it with their texts. Pure.
 
-docs/reference/history.md has the table of evidence, and docs/decisions/0024-writers-by-text.md the reasons.
+Texts are compared as runs of words, which survive quoting, escaping and formatting. The longest run wins, even against
+an edit tool, because blocks share boilerplate. A short run counts only if most of the hunk is quoted, since
+``return None`` is in every script.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Tell a change that the person has rejected or corrected from a loss."""
+"""Tell a change that the person has rejected or corrected from a loss.
+
+People reject a change with ``git restore``, and telling the agent to bring it back would work against them. A stale
+editor buffer almost never equals HEAD. It is still a guess, so `recover` lists the file.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Who has begun a turn. Each dialect translates its program's word for that into an `Origin`."""
+"""Who has begun a turn. Each dialect translates its program's word for that into an `Origin`.
+
+If every start counted as the person's prompt, a timer would replace their task and end their open questions. An unknown
+origin ends a question, since it may be the person, but approves nothing.
+"""
 
 from __future__ import annotations
 
