@@ -2,11 +2,12 @@
 
 import os
 import re
+import subprocess
 
 import pytest
 
 from synapse_git.cli import app
-from synapse_git.cli.common import manual, markdown_display
+from synapse_git.cli.common import catalog, manual, markdown_display, topic_aliases, topics
 
 
 @pytest.fixture
@@ -23,12 +24,19 @@ def typed(capsys):
     [
         ("SCOPE_CONFLICT", "- meaning: a path overlaps", "LEASE_LIVE"),
         ("synapse.guard.hubdown", "when no hub answers", "ownerDown"),
-        ("automatic claim", "edit took", "attended"),
+        ("automatic claim", "by editing", "attended"),
         ("troubleshooting", "## The hub", "]("),
         ("install upgrade", "## Upgrade", "## Uninstall"),
-        ("claims runs", "## Runs", "## Locks"),
+        ("claims runs", "## Run a command", "## Lock"),
+        ("reference/teams standby-hubs", "## Standby hubs", "## Back it up"),
+        ("docs/reference/python.md", "## Python", "## MCP"),
+        ("husky", "### husky", "### Git LFS"),
+        ("upgrading", "## Upgrade", "## Uninstall"),
+        ("worktrees", "help how-to/claims claims-in-several-worktrees", "internals/"),
+        ("how do I queue builds", "--slots 2", "## Names"),
+        ("write_stdin", "## Codex", "## Cursor"),
         ("land", "In the manual: synapse-git help how-to/land", "## "),
-        ("topics", "how-to/share", "decisions/"),
+        ("topics", "how-to/share", "internals/"),
     ],
 )
 def test_help_prints_the_part_that_was_asked_for(typed, topic, shown, left_out):
@@ -38,31 +46,79 @@ def test_help_prints_the_part_that_was_asked_for(typed, topic, shown, left_out):
     assert left_out not in text
 
 
-@pytest.mark.parametrize("topic", ["nonsense", "../README", "concepts nonsense", "hub nonsense"])
+@pytest.mark.parametrize("topic", ["nonsense", "../CONTRIBUTING", "?", "concepts nonsense", "hub nonsense"])
 def test_an_unknown_topic_is_wrong_usage_with_a_way_on(typed, topic):
     status, text = typed(f"help {topic}")
     assert status == 2
     assert "synapse-git help " in text
 
 
-@pytest.mark.slow
 def test_each_link_becomes_a_command_that_works():
-    topics = set()
+    linked = set()
     for page in manual.pages():
-        topics.update(re.findall(r"\(`help ([^`]+)`\)", manual.find([page])))
-    assert len(topics) > 50
-    assert [topic for topic in topics if not manual.find(topic.split())] == []
+        linked.update(re.findall(r"\(`help ([^`]+)`\)", topics.find([page])))
+    assert len(linked) > 50
+    assert [topic for topic in linked if not topics.find(topic.split())] == []
 
 
-def test_a_narrow_terminal_cuts_off_no_word_of_a_table(monkeypatch, capsys):
-    monkeypatch.setenv("COLUMNS", "20")
-    markdown_display.show("| setting | meaning |\n|---|---|\n| synapse.guard.unclaimed | x |")
-    assert "synapse.guard.unclaimed" in "".join(capsys.readouterr().out.replace("x", "").split())
+def test_the_tutorials_are_listed_first(typed):
+    assert re.findall(r"(?m)^  (\S+)", typed("help topics")[1])[:2] == ["tutorial-claims", "tutorial"]
+
+
+def test_each_alias_leads_to_a_present_topic():
+    present = {section.topic for page in manual.pages() for section in manual.sections(page)}
+    for aliases in (topic_aliases.PAGES, topic_aliases.TERMS, topic_aliases.COMMANDS, *topic_aliases.SECTIONS.values()):
+        assert set(aliases.values()) - present == set()
+    assert topic_aliases.COMMANDS.keys() <= catalog.ALL.keys()
+
+
+def test_each_page_section_and_term_of_the_first_installed_manual_is_still_found():
+    def released(pattern, *paths):
+        command = ["git", "grep", "-E", pattern, "24f1979", "--", *paths]
+        ended = subprocess.run(command, cwd=manual.directory(), capture_output=True, text=True, check=False)
+        if ended.returncode == 128:
+            pytest.skip("this clone lacks release 0.13.0")
+        return re.findall(r"(?m)^\w+:(.*?)\.md:\S+ (.*)", ended.stdout)
+
+    titles = dict(reversed(released("^# ", "*.md", ":!decisions")))  # later matches are in code blocks
+    assert len(titles) == 49
+    for page, heading in [*titles.items(), *released("^##+ ", "*.md", ":!decisions")]:
+        for name in (page, os.path.basename(page)):
+            assert topics.locate([name]), name
+            assert topics.locate([name, heading]), (name, heading)
+    for _, row in released(r"^\| ", "reference/glossary.md")[1:]:
+        term = row.partition(" |")[0]
+        assert term in catalog.ALL or topics.find(term.split()) or topics.search(term.split()).startswith("#"), term
+
+
+@pytest.mark.slow
+def test_no_word_of_the_manual_is_broken_or_cut_off_at_80_columns():
+    def words(text):
+        return set(re.findall(r"[a-z]+", re.sub(r"\x1b\[[0-9;]*m", "", text).lower()))
+
+    for page in manual.user_pages():
+        source = topics.find([page])
+        assert words(markdown_display.render(source, 80)) - words(source) == set(), page
+
+
+@pytest.mark.parametrize(
+    "env", [{"PATH": "/nowhere"}, {"PAGER": ""}, {"PAGER": "no-such-pager -R"}, {"PAGER": "cat -u"}]
+)
+def test_a_long_topic_is_shown_with_or_without_a_pager(monkeypatch, capfd, env):
+    monkeypatch.setenv("LINES", "2")
+    markdown_display.show("first\n\nsecond\n\nlast", env)
+    assert capfd.readouterr().out.split() == ["first", "second", "last"]
 
 
 @pytest.mark.parametrize(
     ("word", "meant"),
-    [("stauts", "status"), ("comit", "commit"), ("relaese", "release"), ("upgrade", "help how-to/install upgrade")],
+    [
+        ("stauts", "status"),
+        ("comit", "commit"),
+        ("relaese", "release"),
+        ("install-hooks", "install"),
+        ("upgrade", "help how-to/install upgrade"),
+    ],
 )
 def test_a_typo_or_a_known_guess_gets_a_suggestion(typed, word, meant):
     assert f"Did you mean: synapse-git {meant}\n" in typed(word)[1]

@@ -59,10 +59,10 @@ def _split_keeps_hidden_content(world: World, finding: Finding) -> bool:
 
 
 LIMITS: dict[str, Limit] = {
-    "a side whose base is not clear is compared with each (landing.md, Bases)": _base_is_not_clear,
-    "a diff has all of a filtered or deleted file (changes.md, Filtered files; Limits)": _diff_shows_a_whole_file,
-    "undo needs --force for what a clean filter keeps out of Git (changes.md, undo)": _undo_keeps_hidden_content,
-    "split does not move what a clean filter keeps out of Git (isolation.md, split)": _split_keeps_hidden_content,
+    "a side whose base is not clear is compared with each (how-to/conflicts.md)": _base_is_not_clear,
+    "a diff has all of a filtered or deleted file (how-to/review.md)": _diff_shows_a_whole_file,
+    "undo needs --force for what a clean filter keeps out of Git (how-to/review.md)": _undo_keeps_hidden_content,
+    "split does not move what a clean filter keeps out of Git (how-to/share.md)": _split_keeps_hidden_content,
 }
 
 

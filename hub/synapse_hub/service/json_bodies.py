@@ -38,7 +38,7 @@ def _parse_leniently(raw: bytes, kind: type[T]) -> T:
                 document["root"] = repo_paths.from_wire(root)
         return msgspec.convert(document, kind)
     except (ValueError, msgspec.ValidationError, RecursionError) as error:
-        fix = "See docs/reference/routes.md for the fields of this route"
+        fix = "For the fields of this route: synapse-git help routes"
         raise Rejected("INVALID_REQUEST", str(error), fix) from None
 
 

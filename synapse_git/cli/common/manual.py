@@ -1,4 +1,4 @@
-"""Find a topic in the manual: a page, one of its sections, or the rows about a term in its tables.
+"""Read the installed manual: its pages, their sections, and the rows about a term in their tables.
 
 A page's name is its path below ``docs/`` without ``.md``, such as ``how-to/land``.
 """
@@ -8,24 +8,39 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
-from synapse_git.base.errors import UsageError
+from synapse_git.cli.common import markdown_tables
 
-# Of two pages with one file name, the earlier is meant.
-_PAGE_PATTERNS = ("*.md", "how-to/*.md", "reference/*.md", "spec/*.md")
+# The users' pages, in reading order.
+_CHAPTERS = {
+    "Learn": ("tutorial-claims", "tutorial", "concepts"),
+    "Guides": ("how-to/*", "troubleshooting", "limits"),
+    "Reference": ("reference/*",),
+}
 # The first column of their tables has terms: reason codes, settings, variables and so on.
-_PAGES_WITH_TERMS = (
-    "reference/reasons",
-    "troubleshooting",
-    "reference/settings",
-    "reference/environment",
-    "reference/glossary",
-)
+_PAGES_WITH_TERMS = ("reference/reasons", "troubleshooting", "reference/settings", "reference/environment", "concepts")
 _CODE_BLOCK = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
 _HEADING = re.compile(r"(#+) (.*)")
 _LINK = re.compile(r"!?\[([^][]*)\]\(([^)\s]+)\)")
-_CELL_BORDER = re.compile(r"(?<!\\)\|")
+
+
+@dataclass(frozen=True)
+class Section:
+    """A heading with the Markdown below it. ``text`` includes the subsections, and ``own_text`` does not."""
+
+    page: str
+    level: int
+    heading: str
+    text: str
+    own_text: str
+
+    @property
+    def topic(self) -> str:
+        """What to type after `help` to read it."""
+        return self.page if self.level == 1 else f"{self.page} {anchor(self.heading)}"
 
 
 def directory() -> Path:
@@ -36,127 +51,106 @@ def directory() -> Path:
     return package.parent / "docs"
 
 
-def pages() -> list[str]:
-    """List the names of all pages. Empty if the manual is not installed."""
+def chapters() -> dict[str, list[str]]:
+    """List the users' pages under the title of each chapter."""
+    return {title: _pages_matching(patterns) for title, patterns in _CHAPTERS.items()}
+
+
+def user_pages() -> list[str]:
+    """List the users' pages in reading order. Empty if the manual is not installed."""
+    names = []
+    for chapter in chapters().values():
+        names += chapter
+    return names
+
+
+@cache
+def pages() -> tuple[str, ...]:
+    """List all pages, the contributors' last."""
+    return (*user_pages(), *_pages_matching(["internals/*"]))
+
+
+def _pages_matching(patterns: Sequence[str]) -> list[str]:
     top = directory()
     names = []
-    for pattern in _PAGE_PATTERNS:
-        for file in sorted(top.glob(pattern)):
+    for pattern in patterns:
+        for file in sorted(top.glob(f"{pattern}.md")):
             names.append(file.relative_to(top).as_posix().removesuffix(".md"))
     return names
 
 
-def title(page: str) -> str:
-    """Read the first heading of a page."""
-    return _read(page).partition("\n")[0].removeprefix("# ")
-
-
-def pages_called(name: str) -> list[str]:
-    """Find the pages with this name or file name."""
-    wanted = name.lower().removeprefix("docs/").removesuffix(".md")
-    return [page for page in pages() if wanted in (page.lower(), posixpath.basename(page).lower())]
-
-
-def find(words: Sequence[str]) -> str:
-    """Return the Markdown of a topic, '' if there is none. Each link is replaced by the command that follows it.
-
-    ``words``: a term, or a page, which may be followed by the start of a heading.
-
-    Raises: UsageError, if the page has no such section.
-    """
-    first, *rest = words
-    called = pages_called(first)
-    if called and not rest:
-        return _with_commands(_read(called[0]), called[0])
-    for page in called:
-        if section := _section(_read(page), _anchor(" ".join(rest))):
-            return _with_commands(section, page)
-    if about_term := _about_term(" ".join(words)):
-        return about_term
-    if called:
-        raise UsageError(f"that page has no section {' '.join(rest)!r}. To read all: synapse-git help {called[0]}")
-    return ""
-
-
-def _read(page: str) -> str:
-    return (directory() / f"{page}.md").read_text(encoding="utf-8")
-
-
-def _anchor(heading: str) -> str:
-    """Spell a heading as a link to it does."""
-    return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+@cache
+def sections(page: str) -> tuple[Section, ...]:
+    """Split a page at its headings. The first section is the whole page. Empty if there is no such page."""
+    if page not in pages():
+        return ()
+    lines = (directory() / f"{page}.md").read_text(encoding="utf-8").splitlines()
+    headings = [*_headings(lines), (len(lines), 0, "")]
+    found = []
+    for position, (start, level, heading) in enumerate(headings[:-1]):
+        later = headings[position + 1 :]
+        own_end = later[0][0]
+        end = next(index for index, later_level, _ in later if later_level <= level)
+        found.append(Section(page, level, heading, "\n".join(lines[start:end]), "\n".join(lines[start:own_end])))
+    return tuple(found)
 
 
 def _headings(lines: Sequence[str]) -> Iterator[tuple[int, int, str]]:
-    """Yield the line index, the level and the anchor of each heading."""
+    """Yield the line index, the level and the text of each heading."""
     is_in_code = False
     for index, line in enumerate(lines):
         if line.lstrip().startswith("```"):
             is_in_code = not is_in_code
         elif not is_in_code and (heading := _HEADING.fullmatch(line)):
-            yield index, len(heading[1]), _anchor(heading[2])
+            yield index, len(heading[1]), heading[2]
 
 
-def _section(text: str, wanted: str) -> str:
-    """Cut out the section with the anchor ``wanted``, or else the first whose anchor begins so. '' for none."""
-    lines = text.splitlines()
-    headings = list(_headings(lines))
-    exact = [(index, level) for index, level, anchor in headings if anchor == wanted]
-    fitting = exact or [(index, level) for index, level, anchor in headings if anchor.startswith(wanted)]
-    if not fitting:
-        return ""
-    start, own_level = fitting[0]
-    for index, level, _ in headings:
-        if index > start and level <= own_level:
-            return "\n".join(lines[start:index])
-    return "\n".join(lines[start:])
+def anchor(heading: str) -> str:
+    """Spell a heading as a link to it does."""
+    return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
 
 
-def _about_term(term: str) -> str:
+def about_term(term: str) -> str:
     """Write the table rows about ``term`` as lists, each with the page that has it. '' if there is none."""
     parts: list[str] = []
-    installed = pages()
     for page in _PAGES_WITH_TERMS:
-        if page not in installed:
-            continue
-        for row in _rows(_read(page)):
-            (_, subject), *details = row
-            if term.lower() in subject.replace("`", "").lower().split(", "):
-                if not parts:
-                    parts.append(f"# {subject}")
-                items = "\n".join(f"- {column}: {cell}" for column, cell in details if cell)
-                parts += [f"From `synapse-git help {page}`:", _with_commands(items, page)]
+        for header, row in _table_rows(page):
+            if term.lower() not in row[0].replace("`", "").lower().split(", "):
+                continue
+            items = "\n".join(markdown_tables.details(header, row))
+            parts += [f"{row[0]}, from `synapse-git help {page}`:", with_commands(items, page)]
     return "\n\n".join(parts)
 
 
-def _rows(text: str) -> Iterator[list[tuple[str, str]]]:
-    """Yield each row of each table: its cells, with the headings of their columns."""
-    columns: list[str] = []
-    for line in text.splitlines():
-        cells = [cell.strip() for cell in _CELL_BORDER.split(line)[1:-1]]
-        if not line.startswith("|"):
-            columns = []
-        elif not columns:
-            columns = cells
-        elif not line.startswith("|---"):
-            yield list(zip(columns, cells, strict=False))
+def _table_rows(page: str) -> Iterator[tuple[list[str], list[str]]]:
+    for section in sections(page):
+        for table in markdown_tables.TABLE.findall(section.own_text):
+            header, *body = markdown_tables.rows(table)
+            for row in body:
+                yield header, row
 
 
-def _with_commands(text: str, page: str) -> str:
-    """Replace the links in a part of ``page``, which nobody can follow in a terminal. Code blocks stay as they are."""
-    installed = pages()
+def without_links(text: str) -> str:
+    """Replace each link by its label."""
+    return _LINK.sub(r"\1", text)
+
+
+def with_commands(text: str, page: str) -> str:
+    """Replace each link in a part of ``page`` by the command that follows it. Code blocks stay as they are."""
 
     def replace(link: re.Match[str]) -> str:
         label, target = link.groups()
+        if link[0].startswith("!"):  # a picture
+            return ""
         if "://" in target:
             return f"{label} ({target})"
-        file, _, anchor = target.partition("#")
+        file, _, heading = target.partition("#")
         linked = page
         if file:
             linked = posixpath.normpath(posixpath.join(posixpath.dirname(page), file)).removesuffix(".md")
-        if linked not in installed:
+        if linked not in pages():
             return label
-        command = f"help {linked} {anchor}".rstrip()
+        command = f"help {linked} {heading}".rstrip()
         return f"{label} (`{command}`)"
 
     parts = _CODE_BLOCK.split(text)

@@ -3,39 +3,49 @@
 from __future__ import annotations
 
 import shutil
-from typing import ClassVar
+import sys
+from collections.abc import Mapping
 
-import click
-from rich.console import Console, ConsoleOptions, RenderResult
-from rich.markdown import Markdown, MarkdownElement, TableElement
-from rich.table import Table
+from rich.console import Console
+from rich.markdown import Markdown
+
+from synapse_git.cli.common import markdown_tables, output, pager
 
 _MAX_WIDTH = 120
+# What rich may need for the padding and the border of a column.
+_COLUMN_MARGIN = 4
 
 
-class _FoldingTable(TableElement):
-    """rich would cut off a word that is wider than its column, such as the name of a setting."""
-
-    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        for part in super().__rich_console__(console, options):
-            if isinstance(part, Table):
-                for column in part.columns:
-                    column.overflow = "fold"
-            yield part
-
-
-class _Page(Markdown):
-    elements: ClassVar[dict[str, type[MarkdownElement]]] = {**Markdown.elements, "table_open": _FoldingTable}
-
-
-def show(markdown: str) -> None:
+def show(markdown: str, env: Mapping[str, str]) -> None:
     """Print ``markdown`` on the terminal that is standard output."""
     size = shutil.get_terminal_size()
-    console = Console(width=min(size.columns, _MAX_WIDTH))
-    with console.capture() as capture:
-        console.print(_Page(markdown, code_theme="ansi_dark"))
-    text = capture.get().rstrip("\n")
-    if text.count("\n") + 1 < size.lines:
-        click.echo(text)
+    text = render(markdown, min(size.columns, _MAX_WIDTH))
+    command = env.get("PAGER", "less").strip()
+    fits_screen = text.count("\n") < size.lines
+    if fits_screen or not pager.is_installed(command, env):
+        output.result(text.rstrip("\n"))
     else:
-        click.echo_via_pager(text)
+        pager.run(command, text.encode(sys.stdout.encoding, "backslashreplace"), env)
+
+
+def render(markdown: str, width: int) -> str:
+    """Lay out ``markdown`` in lines of at most ``width`` characters."""
+    fitted = markdown_tables.TABLE.sub(lambda table: _fit(table[0], width), markdown)
+    console = Console(width=width)
+    with console.capture() as capture:
+        console.print(Markdown(fitted, code_theme="ansi_dark"))
+    return capture.get()
+
+
+def _fit(table: str, width: int) -> str:
+    """Turn a table into a list if rich might cut off a word. rich narrows a column to an equal share at most."""
+    header, *body = markdown_tables.rows(table)
+    share = width // len(header) - _COLUMN_MARGIN
+    words = table.replace("`", "").replace("|", " ").split()
+    if max(map(len, words)) <= share:
+        return table
+    lines = []
+    for row in body:
+        lines.append(f"- {row[0]}")
+        lines += [f"  {item}" for item in markdown_tables.details(header, row)]
+    return "\n".join(lines)

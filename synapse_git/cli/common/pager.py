@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -42,6 +43,21 @@ def show(content: bytes, root: str, env: Mapping[str, str]) -> None:
     if not pager:
         sys.stdout.buffer.write(content)
         return
+    run(pager, content, env)
+
+
+def is_installed(pager: str, env: Mapping[str, str]) -> bool:
+    """Can this shell command start? One that begins with a variable, a quote or the like is assumed to."""
+    import shutil  # slow to load, and not needed in a pipe
+
+    program = pager.partition(" ")[0]
+    if not re.fullmatch(r"[\w./-]*", program):
+        return True
+    return shutil.which(program, path=env.get("PATH", os.defpath)) is not None
+
+
+def run(pager: str, content: bytes, env: Mapping[str, str]) -> None:
+    """Feed ``content`` to the shell command ``pager``, and wait for it to end. Raises: OSError."""
     with subprocess.Popen(
         ["/bin/sh", "-c", pager], stdin=subprocess.PIPE, env={"LESS": "FRX", "LV": "-c", **env}
     ) as child:
@@ -56,8 +72,6 @@ def show(content: bytes, root: str, env: Mapping[str, str]) -> None:
 
 def _pager(root: str, env: Mapping[str, str]) -> str:
     """The shell command, '' for none."""
-    import shutil  # slow to load, and not needed in a pipe
-
     for_diff = git.output(root, "config", "--default=true", "--get", "pager.diff")
     if for_diff.lower() in _OFF:
         return ""
@@ -65,5 +79,5 @@ def _pager(root: str, env: Mapping[str, str]) -> str:
         pager = env["GIT_PAGER"]
     else:
         pager = git.output(root, "var", "GIT_PAGER") if for_diff.lower() in _ON else for_diff
-    is_missing = pager.isalnum() and not shutil.which(pager, path=env.get("PATH", os.defpath))
+    is_missing = pager.isalnum() and not is_installed(pager, env)
     return "" if pager == "cat" or is_missing else pager

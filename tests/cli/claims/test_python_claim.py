@@ -41,7 +41,7 @@ for folder in $(echo "${2##*:}" | tr -d ,); do echo $SYNAPSE_TASK >>$folder/done
 
 
 def test_the_examples_of_the_reference_run(box, repo):
-    for example in re.findall(r"```python\n(.*?)```", (DOCS / "reference/python.md").read_text(), re.DOTALL):
+    for example in re.findall(r"```python\n(.*?)```", (DOCS / "reference/scripting.md").read_text(), re.DOTALL):
         box.done(sys.executable, "-W", "error", "-c", example)
     assert sorted((repo / "NEWS").read_text().split()) == ["Cheaper", "Faster", "Safer"]
     assert not hub_client.claims(box.env)

@@ -22,7 +22,7 @@ from tests.faults.scale import variants
 from tests.hub.services import FakeClock, running, take
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin
 from tests.support.waiting import until
-from tests.test_documents import REFERENCE, _matches, _steps
+from tests.test_documents import OWNER, _matches, _steps
 
 RECONNECTED_S = 45
 
@@ -32,7 +32,7 @@ def state_of(host):
 
 
 def follow_docs(server, section):
-    for step, expected in _steps(REFERENCE / "owner.md", section):
+    for step, expected in _steps(OWNER, section):
         ended = server.run("bash", "-c", "exec 2>&1\n" + step.removeprefix("server$ "))
         assert ended.code == 0 and _matches(expected, ended.out), f"{step}\n{ended.out}"
 
@@ -225,7 +225,7 @@ def test_an_operator_sees_unread_settings_and_members_that_come_and_go(team):
 def test_ownership_that_is_written_by_hand_works(box, tmp_path):
     if not shutil.which("openssl") or box.run("openssl", "genpkey", "-algorithm", "ed25519").code:
         pytest.skip("there is no openssl that knows Ed25519")
-    section = (REFERENCE / "hub-file.md").read_text().partition("## Write a team by hand")[2]
+    section = OWNER.read_text().partition("## Write a team by hand")[2]
     script = section.partition("```sh\n")[2].partition("```")[0]
     upstream = origin(box)
     script = script.replace("10.0.0.9:8731", f"127.0.0.1:{free_port()}")

@@ -1,0 +1,143 @@
+"""Find what the words after `help` mean: a page, a section or a term. Failing that, search the manual for them."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Sequence
+
+from synapse_git.cli.common import manual, topic_aliases
+from synapse_git.cli.common.manual import Section
+
+_MAX_RESULTS = 12
+# Their many short sections would crowd out the guides, so a search lists them last.
+_LOOK_UP_PAGES = ("reference/cli", "reference/routes", "reference/events", "reference/json")
+_FILLER_WORDS = frozenset({"a", "an", "the", "how", "do", "i", "to", "my", "is", "can", "what", "of", "in"})
+_ENDING = re.compile(r"(?<=\w{3})(ing|ed|es|(?<!s)s|e)$")
+
+
+def find(words: Sequence[str]) -> str:
+    """Return the Markdown of the topic with this name, '' if there is none.
+
+    ``words``: a term, or a page, which may be followed by the start of a heading.
+    """
+    if section := locate(words):
+        return _markdown(section)
+    term = " ".join(words)
+    parts = [manual.about_term(term)]
+    if section := _section_at(topic_aliases.TERMS.get(term.lower(), "")):
+        parts.append(_markdown(section))
+    return "\n\n".join(filter(None, parts))
+
+
+def locate(words: Sequence[str]) -> Section | None:
+    """Find the page that the first word names, or the section of it that the others name. Former names work too."""
+    first, *rest = words
+    called = _pages_called(first)
+    if not called:
+        return None
+    if not rest:
+        return _replacement(called[0])
+    wanted = manual.anchor(" ".join(rest))
+    known: list[tuple[str, str]] = []
+    for page in called:
+        known += _anchors(page)
+    fitting = [topic for anchor, topic in known if anchor == wanted]
+    fitting += [topic for anchor, topic in known if anchor.startswith(wanted)]
+    if fitting:
+        return _section_at(fitting[0])
+    # The section may have moved to another page, under the same heading.
+    for section in _user_sections():
+        if manual.anchor(section.heading) == wanted and section.page not in _LOOK_UP_PAGES:
+            return section
+    if called[-1] in topic_aliases.PAGES:
+        return _replacement(called[-1])
+    return None
+
+
+def search(words: Sequence[str]) -> str:
+    """Search the users' pages for all of ``words``, and return the result as Markdown; '' if there is none.
+
+    If one section clearly fits best, it is shown. The other matches are listed, those in a heading first.
+    """
+    wanted = set(_stems(" ".join(words)))
+    if not wanted:
+        return ""
+    ranks = {}
+    for section in _user_sections():
+        in_text = [stem for stem in _stems(manual.without_links(section.own_text)) if stem in wanted]
+        if set(in_text) == wanted:
+            in_heading = wanted.intersection(_stems(section.heading))
+            ranks[section] = (section.page in _LOOK_UP_PAGES, -len(in_heading), -len(in_text))
+    matches = sorted(ranks, key=ranks.__getitem__)
+    if not matches:
+        return ""
+    best = _clear_match(matches, wanted)
+    if best is None:
+        return _listing("These sections mention it:", matches)
+    others = [section for section in matches if section.own_text not in best.text]
+    if not others:
+        return _markdown(best)
+    return f"{_markdown(best)}\n\n{_listing('See also:', others)}"
+
+
+def _clear_match(matches: Sequence[Section], wanted: set[str]) -> Section | None:
+    """Choose the only match, the only heading that is just these words, or the only heading that has them all."""
+    guides = [section for section in matches if section.page not in _LOOK_UP_PAGES]
+    exact = [section for section in guides if set(_stems(section.heading)) == wanted]
+    containing = [section for section in guides if wanted.issubset(_stems(section.heading))]
+    for candidates in (matches, exact, containing):
+        if len(candidates) == 1:
+            return candidates[0]
+    return None
+
+
+def _listing(title: str, matches: Sequence[Section]) -> str:
+    lines = [title, ""]
+    lines += [f"- `synapse-git help {section.topic}`" for section in matches[:_MAX_RESULTS]]
+    if len(matches) > _MAX_RESULTS:
+        lines += ["", f"That is {_MAX_RESULTS} of {len(matches)}. Add a word to narrow the search."]
+    return "\n".join(lines)
+
+
+def _stems(text: str) -> list[str]:
+    """List the words without their endings, so that "upgrading" finds "Upgrade"."""
+    return [_ENDING.sub("", word) for word in re.findall(r"\w+", text.lower()) if word not in _FILLER_WORDS]
+
+
+def _user_sections() -> Iterator[Section]:
+    for page in manual.user_pages():
+        yield from manual.sections(page)
+
+
+def _pages_called(name: str) -> list[str]:
+    """Find the pages with this name or file name, the removed ones last."""
+    wanted = name.lower().removeprefix("docs/").removesuffix(".md")
+    names = (*manual.pages(), *topic_aliases.PAGES)
+    return [page for page in names if wanted in (page.lower(), posixpath.basename(page).lower())]
+
+
+def _replacement(page: str) -> Section | None:
+    """Return the whole page, or what has replaced it."""
+    return _section_at(topic_aliases.PAGES.get(page, page))
+
+
+def _anchors(page: str) -> Iterator[tuple[str, str]]:
+    """Yield each present and former anchor of a page, with the topic that it leads to."""
+    for section in manual.sections(page):
+        yield manual.anchor(section.heading), section.topic
+    yield from topic_aliases.SECTIONS.get(page, {}).items()
+    if replacement := topic_aliases.PAGES.get(page):
+        for section in manual.sections(replacement.partition(" ")[0]):
+            yield manual.anchor(section.heading), section.topic
+
+
+def _section_at(topic: str) -> Section | None:
+    for section in manual.sections(topic.partition(" ")[0]):
+        if section.topic == topic:
+            return section
+    return None
+
+
+def _markdown(section: Section) -> str:
+    return manual.with_commands(section.text, section.page)
