@@ -15,6 +15,7 @@ from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.commands import own_commands, table
 from synapse_hub.guard.shell import parser
 from synapse_hub.guard.shell.files import programs
+from synapse_hub.guard.shell.git.git_command import HARMLESS_VERBS
 from synapse_hub.guard.shell.launchers.wrappers import SHELLS
 from synapse_hub.guard.shell.model.command import Command, TooComplex, joined
 from synapse_hub.guard.shell.model.effects import (
@@ -33,15 +34,21 @@ from synapse_hub.guard.shell.model.options import arguments
 
 _SHELL_SCRIPT = re.compile(r"#!.*\b(ba|da|k|z)?sh\b")
 _MAX_SCRIPTS = 10
+_REBASING_VERBS = ("rebase", "pull")
+_GIT_VERB = re.compile(r"(?<![\w.-])git(?:\s+-[Cc]\s+\S+|\s+--\S+){0,9}\s+([\w$\"'-]+)")
+# No arguments make these drop a commit. A branch that loses one meanwhile was moved by somebody else.
+_KEEPING_VERBS = frozenset((*HARMLESS_VERBS, "add", "commit", "config", "synapse"))
 
 
 class Evidence(IntEnum):
     """Why a call is taken to have moved a branch. The strongest reason counts."""
 
     NONE = 0
-    UNKNOWN_PROGRAM = 1
-    TYPED = 2
-    SCRIPT = 3
+    # The call runs Git, but was not predicted to move that branch.
+    UNFORESEEN = 1
+    UNKNOWN_PROGRAM = 2
+    TYPED = 3
+    SCRIPT = 4
 
 
 class Mover(NamedTuple):
@@ -58,6 +65,8 @@ class Mover(NamedTuple):
 
 def may_move(intent: Intent) -> bool:
     """The quick test before each call. It reads no file."""
+    if _moving_verbs(intent):
+        return True
     if not intent.commands:
         return intent.writes == "anything"
     for command, step in zip(intent.commands, intent.steps, strict=True):
@@ -72,7 +81,12 @@ def of_call(intent: Intent, directory: str) -> list[Mover]:
     """Also reads the shell scripts that the call runs. ``directory``: where it begins."""
     if not intent.commands:
         return [Mover(Evidence.UNKNOWN_PROGRAM, directory)]
-    return list(_movers(intent.commands, Evidence.TYPED, directory, scripts=[]))
+    movers = list(_movers(intent.commands, Evidence.TYPED, directory, scripts=[]))
+    if verbs := _moving_verbs(intent):
+        only_rebases = verbs.issubset(_REBASING_VERBS)
+        directories = {step.directory or directory for step in intent.steps if step.is_git} or {directory}
+        movers += [Mover(Evidence.UNFORESEEN, place, rebases=only_rebases) for place in directories]
+    return movers
 
 
 def evidence(movers: Iterable[Mover], branch: str, root: str, *, by_rebase: bool) -> Evidence:
@@ -90,6 +104,12 @@ def evidence(movers: Iterable[Mover], branch: str, root: str, *, by_rebase: bool
         if fits:
             strongest = max(strongest, mover.evidence)
     return strongest
+
+
+def _moving_verbs(intent: Intent) -> set[str]:
+    """The line's Git verbs that can move a branch. A loop over a listing may hide one from the prediction."""
+    verbs = {*map(programs.git_verb, intent.commands), *_GIT_VERB.findall(intent.text)}
+    return verbs - _KEEPING_VERBS - {""}
 
 
 def _movers(commands: Sequence[Command], source: Evidence, directory: str, scripts: list[str]) -> Iterator[Mover]:
@@ -131,7 +151,7 @@ def _moved_branches(command: Command, step: Step, *, discards: bool) -> list[str
 
 
 def _rebases(command: Command) -> bool:
-    return programs.git_verb(command) in ("rebase", "pull")
+    return programs.git_verb(command) in _REBASING_VERBS
 
 
 def _runs_anything(command: Command, step: Step) -> bool:

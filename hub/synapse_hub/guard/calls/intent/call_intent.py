@@ -30,6 +30,7 @@ class Intent:
     ``changes``: those that ``commands`` say they change. ``writes``: what else it may change.
     ``discards``: it may take work away. ``background``: something may go on after it.
     ``stashes``: the ids of the stash entries that it applies, and ``unstashed`` their files. The checks find both.
+    ``text``: its command line. That also has the commands which are predicted not to run.
     """
 
     reason: str
@@ -43,6 +44,7 @@ class Intent:
     background: bool = False
     stashes: Sequence[str] = ()
     unstashed: Sequence[str] = ()
+    text: str = ""
 
     @property
     def is_edit(self) -> bool:
@@ -131,4 +133,5 @@ def _of_command(event: AgentEvent) -> Intent:
         writes,
         discards,
         background=event.background or file_commands.may_detach(event.command),
+        text=event.command,
     )

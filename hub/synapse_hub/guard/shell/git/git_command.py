@@ -55,13 +55,14 @@ _HARMLESS = (
     "merge-base merge-tree name-rev notes range-diff remote rev-list rev-parse shortlog show show-branch "
     "show-ref status var version write-tree"
 )
+HARMLESS_VERBS = frozenset(_HARMLESS.split())
 _HERE = ("HEAD", "@")
 _STRATEGIES = ("s", "X", "strategy", "strategy-option")
 
 
 def git_step(command: Command) -> Step:
     called = invocation(command)
-    if called.verb in ("", *_HARMLESS.split()):
+    if called.verb == "" or called.verb in HARMLESS_VERBS:
         return Step(f"git {called.verb}", called.directory, ())
     if called.verb is None or called.elsewhere:
         return Step("git", called.directory, (Unknown(may_discard=called.verb is None),))
