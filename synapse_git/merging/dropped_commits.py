@@ -13,7 +13,7 @@ from synapse_git.merging import merged_branches
 from synapse_git.repo import git, uncommitted
 
 # A stash entry holds its parent too, but only until it is popped.
-_ALL_REFS = ("--exclude=refs/stash", "--all")
+ALL_REFS = ("--exclude=refs/stash", "--all")
 
 _MAX_COMMITS = 1000
 _PATCH = ("--patch", "--unified=0", "--no-prefix", "--no-renames", "--full-index", "--no-color")
@@ -52,7 +52,7 @@ def listed(root: str, *revisions: str) -> list[Commit]:
     return [Commit(*row.split("\0", 2)) for row in rows if row]
 
 
-def unpushed(root: str, branch: str, tip: str, holders: Sequence[str] = _ALL_REFS) -> list[Commit]:
+def unpushed(root: str, branch: str, tip: str, holders: Sequence[str] = ALL_REFS) -> list[Commit]:
     """The commits of ``tip`` that none of ``holders``, which are arguments of ``git rev-list``, has. Newest first.
 
     What the upstream of ``branch`` had before it was rewritten counts as pushed.
@@ -93,6 +93,23 @@ def with_lost_content(root: str, commits: Sequence[Commit], target: str, remains
     likely = {git.commit_id(root, "HEAD"), *merged_branches.likely_targets(root, tip)}.difference(remains.abandoned)
     merge_targets = {target, *remains.tips, *likely} - {"", tip}
     return [] if merged_branches.is_merged(root, tip, merge_targets) else lost
+
+
+def carried_by(root: str, commits: Sequence[Commit], copy: str) -> list[str]:
+    """Those of ``commits`` of whose changes the commit ``copy`` makes at least half."""
+    if not commits:
+        return []
+    changes = _changes_by_commit(root, [*commits, Commit(copy, "", "")])
+    carried = []
+    for commit in commits:
+        total = shared = 0
+        for path, lines in changes[commit.id].items():
+            telling = _additions(lines) or lines
+            total += len(telling)
+            shared += len(telling & changes[copy][path])
+        if shared and 2 * shared >= total:
+            carried.append(commit.id)
+    return carried
 
 
 class _Search:

@@ -16,6 +16,8 @@ class Maker(NamedTuple):
     ``at``: when it was recorded, in Unix seconds. ``name``: what the maker went by; a person may have chosen one.
     ``has_persons_work``: an agent's commit includes changes that the person wrote, or that an ended session left.
     ``passed_to``: the key of the session that has taken over the maker's task, as in `Writer.passed_to`.
+    ``originals``: for a commit that copies others, those in which its changes were first made. It is among them itself,
+    unless it was only rebased.
     """
 
     agent: str
@@ -24,6 +26,7 @@ class Maker(NamedTuple):
     name: str = ""
     has_persons_work: bool = False
     passed_to: str = ""
+    originals: tuple[str, ...] = ()
 
 
 def record(store: Store, kind: Kind, key: str, maker: Maker) -> None:
@@ -64,4 +67,5 @@ def _encode(maker: Maker) -> bytes:
 
 def _decode(raw: bytes) -> Maker:
     found = json.loads(raw)
+    found["originals"] = tuple(found.get("originals", ()))
     return Maker(**{key: found[key] for key in Maker._fields if key in found})

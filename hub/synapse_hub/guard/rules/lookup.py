@@ -9,7 +9,7 @@ from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import git_refusals, process_lookups
-from synapse_hub.guard.rules.branches import forced_pushes, landing_lookups, push_lookups, ref_lookups
+from synapse_hub.guard.rules.branches import branch_drops, forced_pushes, landing_lookups, push_lookups, ref_lookups
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.rules.files import (
     commit_lookups,
@@ -152,7 +152,7 @@ def _in_checkout(  # noqa: C901 - one case for each effect
         case Rewinds():
             yield from ref_lookups.rewound(scene, here, effect)
         case CutsOut():
-            yield from ref_lookups.cut_out(scene, here, effect)
+            yield from branch_drops.by_cut(scene, here, effect)
         case Rewrites():
             yield from ref_lookups.rewritten(scene, here, effect)
         case Replays():
@@ -178,6 +178,8 @@ def _given_up(scene: Scene, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
     yield from file_lookups.given_up(scene, here, effect)
     if effect.rewinds and rebase_key(here.git_dir):
         yield from unbranched_commits.aborted(scene, here)
+    elif effect.resets == "tracked":
+        yield from branch_drops.by_skip(scene, here)
 
 
 def _configured(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:

@@ -15,6 +15,7 @@ from synapse_git.history.storage.makers import Kind, Maker
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.work.commit_copies import CommitCopies
 from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories
 
@@ -37,11 +38,15 @@ class Made(NamedTuple):
 
 
 class Authorship:
-    """An empty name is the person's. Methods may raise `CheckoutError`."""
+    """Records and looks up who made commits and stashes. An empty name is the person's.
+
+    Methods may raise `CheckoutError`.
+    """
 
     def __init__(self, histories: Histories, sessions: Sessions) -> None:
         self._histories = histories
         self._sessions = sessions
+        self.copies = CommitCopies()
         # By git dir: HEAD when an agent began to commit the person's work. Hooks do not learn the commit's id.
         self._mixed_on: dict[str, str] = {}
         # By git dir and HEAD: the person's lines in the expected commit.
@@ -60,11 +65,30 @@ class Authorship:
         """``name``: what its maker went by, for `log`. A person may have chosen one."""
         has_persons_work = self._mixed_on.get(here.git_dir) == old_head
         maker = Maker(agent, self._sessions.id_of(agent), time.time(), name, has_persons_work)
-        makers.record(self._histories.of(here).store, "commit", commit, maker)
+        store = self._histories.of(here).store
+        # A pick or an amend within the same second can give the very same commit again.
+        if makers.of(store, "commit", commit) is None:
+            makers.record(store, "commit", commit, maker)
         parent = old_head if old_head.strip("0") else ""  # the reflog has zeros before the first commit
         corrections = self._corrections.pop((here.git_dir, parent), "")
         if agent and corrections:
             self._sessions.notices.add_for_person(top(agent), f"Commit {commit[:8]} includes {corrections}.")
+
+    def record_copy(self, here: Checkout, commit: str, sources: Iterable[str]) -> None:
+        """Add to a recorded commit which commits it was made from."""
+        store = self._histories.of(here).store
+        originals = tuple(self.originals(here, sources))
+        if originals != (commit,) and (maker := makers.of(store, "commit", commit)):
+            makers.record(store, "commit", commit, maker._replace(originals=originals))
+
+    def originals(self, here: Checkout, commits: Iterable[str]) -> list[str]:
+        """Replace each copy among ``commits`` with the commits in which its changes were first made."""
+        store = self._histories.of(here).store
+        found: list[str] = []
+        for commit in commits:
+            maker = makers.of(store, "commit", commit)
+            found += maker.originals if maker and maker.originals else [commit]
+        return list(dict.fromkeys(found))
 
     def record_checkout(self, here: Checkout, agent: str) -> None:
         """A command of the agent has had Git write the files of another commit."""

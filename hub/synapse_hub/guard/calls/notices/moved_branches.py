@@ -7,7 +7,7 @@ import math
 import os
 import time
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
@@ -27,6 +27,7 @@ from synapse_hub.guard.calls.intent import branch_movers
 from synapse_hub.guard.calls.intent.branch_movers import Evidence, Mover
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.notices import commit_loss_reports
+from synapse_hub.guard.rules.head import commit_owners
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import shown_ids
@@ -139,23 +140,22 @@ class MovedBranches:
         worktree = _worktree_of(scene, home, branch)
         here = worktree or home
         reflog = branch_logs.reflog(here.root, branch)
+        originals = commit_owners.originals(scene, here, branch, unheld)
+        from_before = set(originals).union(*originals.values())
         new_tips = list(set(tips.values()) - set(before.tips.values()))
         new_stashes = [entry for entry in refs.stash(home.common_dir) if entry not in before.stash]
         for move in _moves(reflog, _Move(branch, before.tips[branch], tips.get(branch, ""))):
             evidence = self._evidence(before, move, worktree.root if worktree else "")
             if evidence is Evidence.NONE:
                 continue
-            is_typed = evidence is Evidence.TYPED
-            victims = _victims(scene, here, reflog, unheld, is_typed=is_typed)
+            is_typed = evidence in (Evidence.TYPED, Evidence.UNFORESEEN)
+            commits = dropped_commits.unpushed(here.root, branch, move.tip)
+            victims = _victims(scene, here, branch, commits, from_before, is_typed=is_typed)
             if not victims:
                 continue
-            commits = dropped_commits.unpushed(here.root, branch, move.tip)
             remains = Remains(new_tips, new_stashes, in_files=bool(move.target), by_rebase=move.by_rebase)
-            lost = {}
-            for commit in dropped_commits.with_lost_content(here.root, commits, move.target, remains):
-                for original in branch_logs.originals(reflog, commit):
-                    if original in victims:
-                        lost[commit] = victims[original]
+            gone = dropped_commits.with_lost_content(here.root, commits, move.target, remains)
+            lost = {commit: victims[commit.id] for commit in gone if commit.id in victims}
             if lost:
                 loss = _loss(scene.agent, here, move, lost, approved=is_typed and self._were_shown(before, lost))
                 commit_loss_reports.report(self._guard, here, loss, since=before.began)
@@ -170,9 +170,9 @@ class MovedBranches:
         return shown.issuperset(commit.id for commit in lost)
 
     def _evidence(self, before: BranchTips, move: _Move, root: str) -> Evidence:
-        """An unknown program is not suspected of a move that the words of a parallel call explain."""
+        """A call is not suspected on weak evidence of a move that a parallel call explains better."""
         evidence = branch_movers.evidence(before.movers, move.branch, root, by_rebase=move.by_rebase)
-        if evidence is not Evidence.UNKNOWN_PROGRAM:
+        if evidence >= Evidence.TYPED:
             return evidence
         for other in self._calls.copy():
             may_be_declined = bool(other.stakes) and other.ended == math.inf
@@ -199,21 +199,31 @@ def _worktree_of(scene: Scene, home: Checkout, branch: str) -> Checkout | None:
 
 
 def _victims(
-    scene: Scene, here: Checkout, reflog: list[branch_logs.Entry], commits: Sequence[Commit], *, is_typed: bool
-) -> dict[str, str]:
-    """Who would miss each original of ``commits``, '' for the person. An agent means to drop what it has typed."""
-    victims = {}
-    for commit in commits:
-        for original in branch_logs.originals(reflog, commit):
+    scene: Scene,
+    here: Checkout,
+    branch: str,
+    commits: Sequence[Commit],
+    from_before: Collection[str],
+    *,
+    is_typed: bool,
+) -> dict[str, set[str]]:
+    """Who would miss each of ``commits``, '' for the person. An agent means to drop its own if it has typed that.
+
+    ``from_before``: the commits that the branch had before the call, with their originals. Only those count.
+    """
+    originals = commit_owners.originals(scene, here, branch, commits)
+    victims: dict[str, set[str]] = {}
+    for commit, lost in commit_owners.lost_originals(scene, here, originals, dropped_commits.ALL_REFS).items():
+        for original in set(lost).intersection(from_before):
             hurt = scene.hurt_by_dropping(here, original)
             if hurt != OWN:
-                victims[original] = hurt.name
+                victims.setdefault(commit, set()).add(hurt.name)
             elif not is_typed:
-                victims[original] = scene.agent
+                victims.setdefault(commit, set()).add(scene.agent)
     return victims
 
 
-def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, str], *, approved: bool) -> LostCommits:
+def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, set[str]], *, approved: bool) -> LostCommits:
     """``lost``: the commits with their owners, newest first."""
     return LostCommits(
         format=lost_commits.FORMAT,
@@ -226,7 +236,7 @@ def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, str], *
         target=move.target,
         commits=tuple(commit.id for commit in lost),
         subject=texts.said(next(iter(lost)).subject, most=_MAX_SUBJECT_CHARACTERS),
-        owners=tuple(sorted(set(lost.values()))),
+        owners=tuple(sorted(set[str]().union(*lost.values()))),
         approved=approved,
     )
 

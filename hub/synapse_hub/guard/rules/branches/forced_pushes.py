@@ -11,10 +11,10 @@ from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.branches import push_rewrites, rev_lists
 from synapse_hub.guard.rules.commands.resolve import setting
-from synapse_hub.guard.rules.head import named_commits
+from synapse_hub.guard.rules.head import commit_owners, named_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, ForcedPermanentBranch
 from synapse_hub.guard.rules.model.line_refs import LineRefs
-from synapse_hub.guard.rules.model.owners import OWN
+from synapse_hub.guard.rules.model.owners import OWN, Owner
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import (
     ForcePushes,
@@ -62,7 +62,7 @@ def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str
     else:
         span = [old, "--not", *kept]
     dropped = rev_lists.commits(here, *span)
-    makers = {commit: scene.maker(here, "commit", commit) for commit in dropped}
+    makers = _makers(scene, here, dropped, [new, *kept] if new else kept)
     inherited = [commit for commit, maker in makers.items() if maker.relation in rights.INHERITED]
     rewritten = _rewritten(here, inherited, old, new) if new and inherited else set()
     makers = {commit: maker for commit, maker in makers.items() if commit not in rewritten}
@@ -73,6 +73,15 @@ def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str
         yield DroppedCommits(
             branch, authors, remote, commits=named_commits.of_others(here, makers), is_deletion=not new
         )
+
+
+def _makers(scene: Scene, here: Checkout, commits: Sequence[str], holders: Sequence[str]) -> dict[str, Owner]:
+    """The best protected maker of each commit: who made it, or an original of which it is the last copy."""
+    originals = {commit: scene.authorship.originals(here, [commit]) for commit in commits}
+    makers = {}
+    for commit, lost in commit_owners.lost_originals(scene, here, originals, holders).items():
+        makers[commit] = max(scene.maker(here, "commit", source) for source in (commit, *lost))
+    return makers
 
 
 def _rewritten(here: Checkout, commits: Sequence[str], old: str, new: str) -> set[str]:

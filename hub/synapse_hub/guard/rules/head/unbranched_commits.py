@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise, takewhile
 
-from synapse_git.merging import merged_branches
+from synapse_git.merging import dropped_commits, merged_branches
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import Action
-from synapse_hub.guard.rules.head import named_commits
+from synapse_hub.guard.rules.head import commit_owners, named_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
@@ -47,7 +47,12 @@ def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact
     alone = _on_no_ref(scene, here, *filter(None, [target]))
     log = refs.head_log(here.git_dir, _MAX_LOG_ENTRIES) if alone else []
     made = [entry.commit for entry in log if entry.commit in alone and Action.parse(entry.message).commits]
-    makers = {commit: scene.hurt_by_dropping(here, commit) for commit in made}
+    if not made:
+        return
+    commits = dropped_commits.listed(here.root, "--no-walk", *made)
+    holders = [*scene.refs(here).holders(), *filter(None, [target])]
+    owners = commit_owners.of_dropped(scene, here, "", commits, holders)
+    makers = {commit: named_commits.best_protected(found) for commit, found in owners.items()}
     authors = frozenset(makers.values())
     if authors <= {OWN}:
         return

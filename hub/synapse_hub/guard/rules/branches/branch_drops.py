@@ -1,0 +1,125 @@
+"""Find the others' commits that a step drops from a local branch, and whose changes are nowhere else.
+
+All functions may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from synapse_git.merging import dropped_commits, merged_branches
+from synapse_git.merging.dropped_commits import Commit, Remains
+from synapse_git.repo import git, operations, refs
+from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.branches import rev_lists
+from synapse_hub.guard.rules.head import commit_owners, named_commits, unbranched_commits
+from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
+from synapse_hub.guard.rules.model.line_refs import LineRefs
+from synapse_hub.guard.rules.model.owners import Owner
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.model.tips import Tip
+from synapse_hub.guard.shell.model.effects import CutsOut, Rewrites
+
+
+def by_reset(scene: Scene, here: Checkout, line: LineRefs, target: Tip) -> Iterator[Fact]:
+    """Judge a hard reset. ``target`` is unknown if the line has yet to fetch it."""
+    if not line.current:
+        if not operations.is_rebasing(here.git_dir):
+            yield from unbranched_commits.left_behind(scene, here, target.commit)
+        return
+    branch = line.present_name(line.current) or line.current
+    holders = [*target.contents, *line.holders(without=[LOCAL + line.current])]
+    lost = {}
+    for tip in line.head.contents:
+        commits = dropped_commits.unpushed(here.root, branch, tip, holders)
+        owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+        lost.update(_with_lost_content(line, line.current, commits, owners, target.commit))
+    yield from _facts(here, branch, lost)
+
+
+def by_move(
+    scene: Scene, here: Checkout, branch: str, target: Tip, also_moved: Collection[str]
+) -> Iterator[DroppedCommits]:
+    """Judge a forced move of ``branch``, or its deletion. ``also_moved``: the branches that go in the same step."""
+    line = scene.refs(here)
+    holders = [*target.contents, *line.holders(without=[LOCAL + name for name in (branch, *also_moved)])]
+    present_name = line.present_name(branch) or branch
+    contents = line.find(LOCAL + branch).contents
+    lost = {}
+    for tip in contents:
+        commits = dropped_commits.listed(here.root, tip, "--not", *holders)
+        owners = commit_owners.of_dropped(scene, here, present_name, commits, holders)
+        if not any(owners.values()):
+            continue
+        merge_targets = set(rev_lists.integration_tips(line, tip, target.commit)).difference(contents)
+        if not merged_branches.is_merged(here.root, tip, merge_targets):
+            lost.update(owners)
+    for fact in _facts(here, present_name, lost):
+        yield replace(fact, is_deletion=not target.commit)
+
+
+def by_cut(scene: Scene, here: Checkout, effect: CutsOut) -> Iterator[Fact]:
+    """Judge ``rebase --onto``. Commits of which the new base has a rewritten version are not dropped."""
+    line = scene.refs(here)
+    branch = line.current if effect.branch in ("", "HEAD", "@") else effect.branch
+    onto, upstream = line.find(effect.onto), line.find(effect.upstream).commit
+    if not (branch and onto.commit and upstream):
+        return
+    holders = [*onto.contents, *line.holders(without=[LOCAL + branch])]
+    unheld = dropped_commits.unpushed(here.root, branch, upstream, holders)
+    if not unheld:
+        return
+    new_base = dropped_commits.listed(here.root, onto.commit, f"^{upstream}")
+    rewritten = scene.authorship.originals(here, [commit.id for commit in new_base])
+    twins = {(commit.authored, commit.subject) for commit in new_base}
+    commits = []
+    for commit in unheld:
+        if commit.id not in rewritten and (commit.authored, commit.subject) not in twins:
+            commits.append(commit)
+    owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+    yield from _facts(here, branch, _with_lost_content(line, branch, commits, owners, onto.commit))
+
+
+def by_skip(scene: Scene, here: Checkout) -> Iterator[Fact]:
+    """Judge ``rebase --skip``, which drops the commit at which the rebase has stopped."""
+    skipped = refs.pseudo_ref(here.git_dir, "REBASE_HEAD")
+    ref = operations.return_ref(here.git_dir)
+    if not skipped or not ref.startswith(LOCAL):
+        return
+    line, branch = scene.refs(here), ref.removeprefix(LOCAL)
+    holders = ["HEAD", *line.holders(without=[ref])]
+    commits = dropped_commits.unpushed(here.root, branch, skipped, holders)[:1]
+    owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+    yield from _facts(here, branch, _with_lost_content(line, branch, commits, owners, line.present.head))
+
+
+def by_history_drop(scene: Scene, here: Checkout, branch: str, effect: Rewrites) -> Iterator[Fact]:
+    """Judge ``git history drop`` for one branch. The other local branches lose the commit too."""
+    holders = [effect.kept, "--remotes", "--tags"]
+    commits = dropped_commits.listed(here.root, effect.commit, "--not", *holders)
+    yield from _facts(here, branch, commit_owners.of_dropped(scene, here, branch, commits, holders))
+
+
+def _with_lost_content(
+    line: LineRefs, branch: str, commits: Sequence[Commit], owners: Mapping[str, frozenset[Owner]], target: str
+) -> dict[str, frozenset[Owner]]:
+    """Narrow ``owners`` to the commits whose changes are gone once ``branch`` is at ``target``."""
+    if not any(owners.values()):
+        return {}
+    remains = Remains(abandoned={*line.abandoned_tips(), *line.find(LOCAL + branch).contents})
+    lost = dropped_commits.with_lost_content(line.present.root, commits, target, remains)
+    return {commit.id: owners[commit.id] for commit in lost}
+
+
+def _facts(here: Checkout, branch: str, owners: Mapping[str, frozenset[Owner]]) -> Iterator[DroppedCommits]:
+    """Make the finding, if anybody loses a commit. ``owners``: of each commit that leaves ``branch``."""
+    authors = frozenset[Owner]().union(*owners.values())
+    if not authors:
+        return
+    makers = {commit: named_commits.best_protected(found) for commit, found in owners.items()}
+    # The advice names a new branch, and needs the tip for that if the plain name is taken.
+    is_taken = bool(git.commit_id(here.root, f"refs/heads/{branch}-kept"))
+    tip = git.commit_id(here.root, f"refs/heads/{branch}") if is_taken else ""
+    yield DroppedCommits(branch, authors, tip=tip, commits=named_commits.of_others(here, makers))
