@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.hub.guard.commanding import FREE, box, reads_advice, repo, sh, unknown_reader, verdicts, way  # noqa: F401
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -71,11 +73,23 @@ def test_a_branch_that_a_script_deletes_is_reported_with_the_way_back(box, repo)
 def test_the_strict_hook_refuses_a_deletion_that_the_words_do_not_tell(box, repo):
     box.done("synapse-git", "install", "--strict", cwd=repo)
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
-    assert one.run(f"{ON_TASK}; git config my.branch fix/task").ok
-    refused = two.run("git branch -D $(git config my.branch)", check=False).result
+    assert one.run(ON_TASK).ok
+    refused = two.run("""perl -e 'exec "git branch -D fix/task"'""", check=False).result
     assert refused.code and 'no other branch has: "task" (claude-' in refused.text
     assert two.run("git pack-refs --all && git branch -M fix/task other && git branch -D side").ok
     assert one.run("git branch -D other").ok
+
+
+@pytest.mark.parametrize(
+    "command", ["git branch -M fix/task", "git branch -C fix/task", "git checkout -B fix/task main"]
+)
+def test_the_strict_hook_leaves_no_command_half_done(box, repo, command):
+    box.done("synapse-git", "install", "--strict", cwd=repo)
+    sh(box, repo, f"{ON_TASK}; git switch -qc work; echo y >>src/b.py; git commit -qam work")
+    outcome = SimulatedAgent(box, repo).run_script(command)
+    assert outcome.result.code == 0 and "fix/task was moved" in outcome.told
+    assert "work" in sh(box, repo, "git log --branches --format=%s")
+    assert sh(box, repo, "git status --short --untracked-files=no") == ""
 
 
 @reads_advice
