@@ -238,6 +238,13 @@ class Calls:
             trim(self._last_edits, _MAX_AGENTS)
             self._set_jobs([_with_window(one) if one.job.call.agent == agent else one for one in self._jobs])
 
+    def running_jobs(self) -> list[tuple[int, Job]]:
+        """The PID of each process that a job still has, with that job."""
+        found = []
+        for job, started in self._jobs:
+            found += [(pid, job) for pid, start in started if processes.is_running(pid, start)]
+        return found
+
     def poll_jobs(self) -> None:
         """Notice which jobs have ended."""
         with self._lock:

@@ -11,10 +11,11 @@ from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.trial_merge import NewCommit
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.head import written_files
 from synapse_hub.guard.rules.model.facts import Return
 from synapse_hub.guard.rules.model.scene import Scene, listed_paths
 from synapse_hub.guard.rules.model.tips import Position
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Merges, MovesHead, Rewinds
+from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards
 
 _NAMES = ("--name-only", "-z", "--no-renames", "--no-relative")
 _MAX_REPLAYED_COMMITS = 100
@@ -22,6 +23,8 @@ _MAX_REPLAYED_COMMITS = 100
 
 def foreseen(scene: Scene, here: Checkout, revision: str, paths: Collection[str]) -> Return:
     """``revision`` is merged in, as it was last fetched, while ``paths`` are in the stash. Raises: CheckoutError."""
+    if written_files.is_any_written(scene, here, paths):
+        return "cut off"
     if is_partly_staged(here, paths) or unstages_persons_changes(scene, here, paths):
         return "unstaged"
     if _has_head_moved(scene, here):
@@ -118,11 +121,9 @@ def _was_rewritten(here: Checkout, revision: str, theirs: str) -> bool:
 
 
 def _has_head_moved(scene: Scene, here: Checkout) -> bool:
-    """Does the command line give HEAD other files before this step?"""
-    for _, effect in scene.earlier_effects(here):
-        if isinstance(effect, MovesHead | Merges) or (isinstance(effect, Rewinds) and effect.with_content):
-            return True
-    return False
+    """Does the command line give HEAD another branch or other files before this step?"""
+    line = scene.expected_refs(here)
+    return line.current != line.present.branch or line.files != Position(line.present.head)
 
 
 def _by_merge(here: Checkout, head: str, theirs: str, paths: Collection[str], *, is_merged: bool) -> Return:

@@ -12,7 +12,7 @@ from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.head import autostashes
+from synapse_hub.guard.rules.head import autostashes, written_files
 from synapse_hub.guard.rules.model.facts import Return
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.shell.model.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
@@ -62,6 +62,8 @@ def _are_carried(scene: Scene, here: Checkout, switch: MovesHead, edited: Collec
 
 def after_pop(scene: Scene, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
     """How ``paths`` come back from the current step's stash; '' if that is no reason to let it run."""
+    if written_files.is_any_written(scene, here, paths):
+        return "cut off"
     between, pop = _steps_until_pop(scene, here)
     if _loses_staging(scene, here, stash, pop, paths):
         return "unstaged"

@@ -226,7 +226,7 @@ def _verb_of_loss(loss: Loss, file: File) -> Verb:
         return Verb.CARRY
     if isinstance(effect, Removes) and effect.moved_to and repo_paths.covers(loss.place.root, effect.moved_to):
         return Verb.SET_ASIDE
-    if loss.comes_back == "clean" or (file.survives and loss.comes_back != "unstaged"):
+    if loss.comes_back == "clean" or (file.survives and loss.comes_back not in ("unstaged", "cut off")):
         return Verb.SET_ASIDE
     is_stash = isinstance(effect, Discards) and effect.source == "stash"  # as mild as naming each file
     return Verb.TAKE if loss.by_name or is_stash else Verb.DISCARD

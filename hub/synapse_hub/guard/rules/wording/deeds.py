@@ -155,6 +155,8 @@ def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Deed:
     if loss.uncopied:
         warning = "No copy is kept of a file that is too large or excluded, so it could not be brought back."
         return Deed(verb, degree, loss.place.root, paths, warning=warning)
+    if loss.comes_back == "cut off":
+        return Deed(verb, degree, loss.place.root, paths, warning=phrases.CUT_OFF)
     return Deed(verb, degree, loss.place.root, paths, lasts=lasts)
 
 

@@ -23,6 +23,7 @@ _MAX_NAMED_COMMITS = 3
 _MAX_TITLE_CHARACTERS = 60
 # A remote may be an address with a token in it.
 _CREDENTIALS = re.compile(r"(?:(?<=^https://)|(?<=^http://))[^/]*@")
+CUT_OFF = "A running process still writes there. Git replaces the file, so its further output would be lost."
 
 
 def by_file(harms: Iterable[Harm]) -> Holders:

@@ -152,6 +152,8 @@ def _loss(command: str, loss: Loss, harms: Sequence[Harm]) -> Explanation:
         outlook = _AFTER_AUTOSTASH.get(loss.comes_back, "")
         reason = f"{command} would {verb} {phrases.persons_edits([*holders])}.{outlook}"
     details = ("It is too large or excluded, so no copy of it can be kept.",) if loss.uncopied else ()
+    if loss.comes_back == "cut off":
+        details = (phrases.CUT_OFF,)
     if loss.is_replaced:
         why = "The command brings a tracked file or link that takes that place."
         way = "To keep those files, move them to another ignored folder first."
