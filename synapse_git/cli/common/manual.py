@@ -56,12 +56,13 @@ def chapters() -> dict[str, list[str]]:
     return {title: _pages_matching(patterns) for title, patterns in _CHAPTERS.items()}
 
 
-def user_pages() -> list[str]:
+@cache
+def user_pages() -> tuple[str, ...]:
     """List the users' pages in reading order. Empty if the manual is not installed."""
     names = []
     for chapter in chapters().values():
         names += chapter
-    return names
+    return tuple(names)
 
 
 @cache
@@ -105,6 +106,7 @@ def _headings(lines: Sequence[str]) -> Iterator[tuple[int, int, str]]:
             yield index, len(heading[1]), heading[2]
 
 
+@cache
 def anchor(heading: str) -> str:
     """Spell a heading as a link to it does."""
     return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
