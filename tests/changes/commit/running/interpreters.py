@@ -16,7 +16,7 @@ def started(extension):
     if extension == "py":
         yield _run_python
         return
-    words = ["node", "--no-warnings", "--experimental-vm-modules", Path(__file__).with_name("run_programs.mjs")]
+    words = ["node", Path(__file__).with_name("run_programs.mjs")]
     with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as node:
 
         def run(files):

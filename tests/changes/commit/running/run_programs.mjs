@@ -1,30 +1,25 @@
 // For each line of input, load a program's files and print what its exported functions return, or the error.
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
-import vm from "node:vm";
+import { pathToFileURL } from "node:url";
 
-async function builtIn(specifier) {
-  const exported = await import(specifier);
-  return new vm.SyntheticModule(Object.keys(exported), function () {
-    for (const [name, value] of Object.entries(exported)) this.setExport(name, value);
-  });
-}
-
-async function run({ files, argument }) {
-  const modules = new Map();
-  for (const [path, text] of Object.entries(files)) modules.set(`./${path}`, new vm.SourceTextModule(text));
-  const resolve = (specifier) => modules.get(specifier) ?? builtIn(specifier);
+async function run(folder, { files, argument }) {
+  writeFileSync(join(folder, "package.json"), '{"type": "module"}');
+  for (const [path, text] of Object.entries(files)) writeFileSync(join(folder, path), text);
   const results = {};
-  for (const [path, module] of modules) {
-    if (module.status === "unlinked") await module.link(resolve);
-    await module.evaluate();
-    const moduleName = path.slice("./".length, -".js".length);
-    for (const [name, call] of Object.entries(module.namespace)) results[`${moduleName}.${name}`] = call(argument);
+  for (const path of Object.keys(files)) {
+    const exported = await import(pathToFileURL(join(folder, path)));
+    for (const [name, call] of Object.entries(exported)) results[`${basename(path, ".js")}.${name}`] = call(argument);
   }
   return results;
 }
 
-// A failed link also rejects the promises of the other imports.
-process.on("unhandledRejection", () => {});
 for await (const line of createInterface({ input: process.stdin })) {
-  console.log(JSON.stringify(await run(JSON.parse(line)).catch(String)));
+  // Node.js caches modules by their path, so each program gets a new folder.
+  const folder = mkdtempSync(join(tmpdir(), "program-"));
+  const answer = await run(folder, JSON.parse(line)).catch(String);
+  rmSync(folder, { recursive: true });
+  console.log(JSON.stringify(answer));
 }
