@@ -2,20 +2,24 @@
 
 import pytest
 
+from synapse_git.client.hook_protocol import ATTENDED
 from tests.simulated_agent import routes
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.outcome import Decision
 from tests.support.open_runs import holding
 
 # edit, remove by name, discard wholesale, commit by name, sweep into a commit
+# ask: the person is asked at once. confirm: only a repeat asks. final: the repeat is refused too.
 OWN = "yes yes yes yes yes"
 PASSED = "yes yes ask yes yes"
-LEFT_OVER = "yes yes ask yes no"
+LEFT_OVER = "yes yes ask yes confirm"
+LEFT_OVER_UNATTENDED = "yes yes ask yes final"
 PERSONS = "yes ask ask yes ask"
-STARTER = "yes no no no no"
-LIVE = "no no no no no"
+STARTER = "yes final final final final"
+IDLE = "confirm confirm confirm confirm confirm"
+LIVE = "final final final final final"
 
-FOLDERS = ("mine", "subagent", "giver", "delegate", "earlier", "person", "beside", "chosen", "starter")
+FOLDERS = ("mine", "subagent", "giver", "delegate", "earlier", "person", "beside", "chosen", "starter", "idle")
 
 
 @pytest.fixture
@@ -27,7 +31,7 @@ def start(box, repo, claude):
     box.done("git", "commit", "-qm", "folders")
 
     def started(folder, route=routes.OwnProcess, **env):
-        agent = SimulatedAgent.started(box, route=route, batches=False, env=env)
+        agent = SimulatedAgent.started(box, route=route, batches=False, env={ATTENDED: "1"} | env)
         agent.event("UserPromptSubmit", prompt="do the next item")
         write(agent, folder)
         return agent
@@ -46,18 +50,31 @@ def answer(outcome):
     return "no" if outcome.refusal or is_refused_by_git else "yes"
 
 
+def verdict(attempt):
+    """Make the call, and repeat it if it is refused."""
+    first = answer(attempt())
+    if first != "no":
+        return first
+    return {"ask": "confirm", "no": "final", "yes": "passes-when-repeated"}[answer(attempt())]
+
+
 def row(agent, folder):
     """Try each verb without changing anything. Git gives up a commit without a message after the guard's check."""
     path = f"{folder}/file.txt"
     agent.event("UserPromptSubmit", prompt="go on")  # a file counts as named until the turn ends
-    sweep = agent.run(f"git commit -m '' -- mine {folder}", check=False)
-    commit = agent.run(f"git commit -m '' -- {path}", check=False)
-    remove = agent.dry_run(f"git restore {path}")
-    discard = agent.dry_run(f"git restore {folder}")
-    edit = agent.begin("Edit", {"file_path": str(agent.cwd / path), "old_string": f"by {folder}\n", "new_string": ""})
+    sweep = verdict(lambda: agent.run(f"git commit -m '' -- mine {folder}", check=False))
+    commit = verdict(lambda: agent.run(f"git commit -m '' -- {path}", check=False))
+    remove = verdict(lambda: agent.dry_run(f"git restore {path}"))
+    discard = verdict(lambda: agent.dry_run(f"git restore {folder}"))
+    edit = verdict(lambda: try_edit(agent, path, f"by {folder}\n"))
+    return f"{edit} {remove} {discard} {commit} {sweep}"
+
+
+def try_edit(agent, path, removed):
+    edit = agent.begin("Edit", {"file_path": str(agent.cwd / path), "old_string": removed, "new_string": ""})
     if not edit.refusal:
         agent.end(edit, failed=True)
-    return " ".join(map(answer, (edit, remove, discard, commit, sweep)))
+    return edit
 
 
 def check(box, agent, **expected):
@@ -79,7 +96,9 @@ def test_a_session_among_open_and_ended_writers(box, start):
         start("delegate", me.route.below).exit()
     beside, chosen, giver = start("beside"), start("chosen", SYNAPSE_AGENT="ana"), start("giver")
     giver.run(f"synapse-git handoff {me.name}")
-    check(box, me, mine=OWN, subagent=OWN, giver=PASSED, delegate=PASSED, person=PERSONS, beside=LIVE, chosen=LIVE)
+    start("idle").event("Stop")
+    live = {"beside": LIVE, "chosen": LIVE, "idle": IDLE}
+    check(box, me, mine=OWN, subagent=OWN, giver=PASSED, delegate=PASSED, person=PERSONS, **live)
     for agent in (beside, chosen, giver):
         agent.exit()
     check(box, me, giver=PASSED, earlier=LEFT_OVER, beside=PERSONS, chosen=PERSONS)
@@ -100,7 +119,7 @@ def test_the_passes_of_a_loop(box, start):
     start("giver").exit()  # the same prompt, but a person has typed it
     start("beside", CLAUDE_CODE_SESSION_ATTENDED="0")
     me = start("mine", CLAUDE_CODE_SESSION_ATTENDED="0")
-    check(box, me, earlier=PASSED, giver=LEFT_OVER, beside=LIVE)
+    check(box, me, earlier=PASSED, giver=LEFT_OVER_UNATTENDED, beside=LIVE)
 
 
 def test_the_tries_of_a_run(box, start):
