@@ -17,12 +17,13 @@ from typing import NamedTuple
 from tree_sitter import Node
 
 from synapse_git.base.constants import MAX_COMMAND_CHARACTERS, MAX_COMMAND_STEPS, MAX_SHELL_DEPTH
-from synapse_hub.guard.shell.files import file_changes
+from synapse_hub.guard.shell.files import file_changes, reversed_patches
 from synapse_hub.guard.shell.files.new_checkouts import made_checkout
 from synapse_hub.guard.shell.files.programs import READERS, SIGNALLERS, writes_besides
-from synapse_hub.guard.shell.language import expansion, syntax
+from synapse_hub.guard.shell.language import comparisons, expansion, syntax
 from synapse_hub.guard.shell.language.scope import Scope
 from synapse_hub.guard.shell.language.syntax import Stage, text_of
+from synapse_hub.guard.shell.language.unknown_words import Outlines
 from synapse_hub.guard.shell.launchers import new_worktrees, private_copies, wrappers
 from synapse_hub.guard.shell.model.command import Command, FileChange, Order, TooComplex, Word, joined, program_of
 from synapse_hub.guard.shell.model.disk import Disk, OutOfTime
@@ -39,7 +40,7 @@ _MAX_WORDS = 200_000
 _MAX_TYPED_COMMANDS = 100
 _MAX_TYPED_WORDS = 200
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
-_READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<name>\w+)\s*[;\n]\s*do\s")
+_READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<names>\w+( +\w+)*)\s*[;\n]\s*do\s")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
 _CONSTANT_CONDITIONS = {"true": True, ":": True, "false": False}
 # The arguments of other readers are not worth a search of the disk.
@@ -70,11 +71,15 @@ def _unknown() -> None:
 
 
 class _Outcome(NamedTuple):
-    """``succeeds``: None if it is not known. ``proves``: if it does, so have these commands; see `Order`."""
+    """``succeeds``: None if it is not known. ``proves``: if it does, so have these commands; see `Order`.
+
+    ``continues``: it is certain to skip the rest of its loop's round.
+    """
 
     succeeds: bool | None = None
     output: Output = _unknown
     proves: int = 0
+    continues: bool = False
 
 
 _SILENT = _Outcome(None, str)
@@ -93,6 +98,7 @@ class _Line:
     lists_processes: bool
     commands: list[Command] = field(default_factory=list)
     patterns: set[str] = field(default_factory=set)
+    outlines: Outlines = field(default_factory=Outlines)
     stages: int = 0
     succeeded: int = 0
     repeats: bool = False
@@ -115,6 +121,8 @@ class _Shell:
         self._depth = depth
         self._stdin = stdin
         self._typed: tuple[str, ...] = ()  # see `Command.input`
+        self._outlines: tuple[str, ...] = ()  # see `Command.outlines`
+        self._is_in_loop = False
         self._searches = True
         self._calling = set[str]()
 
@@ -177,7 +185,9 @@ class _Shell:
                 outcome = (self._subshell() if in_background else self)._list(statement)
                 proves = 0 if in_background else outcome.proves
                 outputs.append(outcome.output)
-        return _Outcome(outcome.succeeds, lambda: _concatenated(outputs), proves)
+                if outcome.continues:
+                    break
+        return _Outcome(outcome.succeeds, lambda: _concatenated(outputs), proves, outcome.continues)
 
     def _list(self, statement: Node) -> _Outcome:
         succeeds: bool | None = True
@@ -189,6 +199,9 @@ class _Shell:
             skipped = self._scope.copy() if operator == "||" and succeeds is None else None
             self._line.succeeded = before if operator == "||" else before | proves
             outcome = self._pipeline(stages)
+            if outcome.continues and succeeds is not None:
+                self._line.succeeded = before
+                return outcome
             proves = 0 if operator == "||" else proves | outcome.proves
             if skipped:
                 self._scope.merge(skipped)
@@ -260,6 +273,10 @@ class _Shell:
         targets = syntax.adjacent(node.children_by_field_name("destination"))
         if not targets or operator.endswith("-"):
             return []
+        if operator == "<" and text_of(targets[0][0]).startswith("<("):
+            self._stdin = self._subshell()._sequence(targets[0][0].children).output
+            self._typed = ()
+            return []
         words = expansion.words(targets[0], self)
         target = words[0] if len(words) == 1 else None
         if ">" not in operator:
@@ -303,7 +320,7 @@ class _Shell:
             case "while_statement" | "c_style_for_statement":
                 self._while(node)
             case "if_statement" | "case_statement":
-                self._branches(node)
+                return _Outcome(continues=self._branches(node))
             case "compound_statement" | "do_group" | "ERROR":
                 return self._sequence(node.children)
             case "negated_command" | "test_command":
@@ -323,8 +340,7 @@ class _Shell:
         while parts and parts[-1].type == "unary_expression":
             parts[-1:] = parts[-1].children
         if any(part.type.endswith("_expression") for part in parts):
-            expansion.run_substitutions(node, self)
-            return None
+            return comparisons.holds(node, self, self._line.patterns)
         return self._file_test(self._words(parts), self._scope.directory)
 
     def _file_test(self, words: list[Word], directory: str) -> bool | None:
@@ -337,24 +353,33 @@ class _Shell:
                 return passes != negated
         return None
 
-    def _branches(self, node: Node) -> None:
-        """Every branch starts from the same scope. Afterwards only what all agree on is known."""
+    def _branches(self, node: Node) -> bool:
+        """Read the branches that may run, and tell whether that is certain to end in a ``continue``.
+
+        Every branch starts from the same scope. Afterwards only what all agree on is known.
+        """
+        chosen = comparisons.chosen_case(node, self, self._line.patterns) if node.type == "case_statement" else None
+        if chosen is not None:
+            return self._sequence(chosen).continues
         parts = node.children
         then = next((at for at, part in enumerate(parts) if part.type in ("then", "in")), 0)
         holds = self._holds(parts[:then])
         rest = parts[then:]
         branches = [[part for part in rest if part.type not in _BRANCHES]]
         branches += [part.children for part in rest if part.type in _BRANCHES]
+        if holds:
+            return self._sequence(branches[0]).continues
         before = self._scope
-        ends = [] if holds or any(part.type == "else_clause" for part in rest) else [before]
+        ends = [] if any(part.type == "else_clause" for part in rest) else [before]
         if holds is not None:
-            branches = branches[:1] if holds else branches[1:]
+            branches = branches[1:]
         for branch in branches:
             self._scope = before.copy()
             self._sequence(branch)
             ends.append(self._scope)
         for end in ends:
             self._scope.merge(end)
+        return False
 
     def _holds(self, condition: Sequence[Node]) -> bool | None:
         """Run the condition of an ``if``. Only a bare ``true`` is certain: ``sudo -n true`` or ``true <a`` can fail."""
@@ -378,25 +403,32 @@ class _Shell:
 
     def _round(self, parts: Sequence[Node], *, repeats: bool) -> None:
         """Read one round of a loop. ``repeats``: it stands for any number of them."""
-        outer = self._line.repeats
-        self._line.repeats = outer or repeats
+        outer = self._line.repeats, self._is_in_loop
+        self._line.repeats |= repeats
+        self._is_in_loop = True
         self._sequence(parts)
-        self._line.repeats = outer
+        self._line.repeats, self._is_in_loop = outer
 
     def _read_lines(self, node: Node) -> bool:
-        """Run ``while read NAME`` once for each line. False if the loop is another, or its input is unknown."""
+        """Run ``while read NAME…`` once for each line. False if the loop is another, or its input is unknown."""
         body = node.child_by_field_name("body")
         loop = _READ_LOOP.match(text_of(node))
         text = self._stdin() if loop else None
         if not loop or not body or text is None or "\\" in text or text.count("\n") > _MAX_ROUNDS:
             return False
+        names = loop["names"].split()
         for line in text.split("\n")[:-1]:
+            is_split = len(names) > 1 and not loop["whole"]
             value = line if loop["whole"] else line.strip(" \t")
-            self._line.patterns.add(value)
-            self._scope.variables[loop["name"]] = (value,)
+            fields = re.split(r"[ \t]+", value, maxsplit=len(names) - 1) if is_split else [value]
+            self._line.patterns.update(fields)
+            for name, field_text in zip_longest(names, fields, fillvalue=""):
+                self._scope.variables[name] = (field_text,)
+            self._scope.check_size()
             self._stdin = _unknown
-            self._sequence([body])
-        self._scope.variables.pop(loop["name"], None)
+            self._round([body], repeats=False)
+        for name in names:
+            self._scope.variables.pop(name, None)
         return True
 
     def _for(self, node: Node) -> None:
@@ -410,6 +442,7 @@ class _Shell:
             values[_MAX_ROUNDS:] = [None]  # one round with an unknown value stands for the rest
         for value in values if body else ():
             self._scope.variables[name] = (value,)
+            self._line.outlines.assign(name)
             self._round([body] if body else [], repeats=value is None)
 
     def _declare(self, node: Node) -> None:
@@ -436,17 +469,26 @@ class _Shell:
         else:
             values = [expansion.value([value, *rest], self) if value else ""]
         appends = any(part.type == "+=" for part in node.children)
+        is_one_unknown_word = values == [None] and not (appends or bracket)
+        self._line.outlines.assign(name, self._outline([value, *rest]) if value and is_one_unknown_word else "")
         self._scope.variables[name] = (None,) if appends or bracket or node.has_error else tuple(values)
         self._scope.check_size()
         return name
 
+    def _outline(self, word: Sequence[Node]) -> str:
+        return self._line.outlines.of("".join(map(text_of, word)), self._scope)
+
     def _words(self, nodes: list[Node], *, assigns: bool = False) -> list[Word]:
         """``assigns``: the program takes ``NAME=VALUE``, which stays one word even if the value is unknown."""
         words: list[Word] = []
+        outlines = []
         for group in syntax.adjacent([node for node in nodes if node.type != "comment"]):
             expanded = expansion.words(group, self)
             assignment = wrappers.ASSIGNMENT.match(text_of(group[0])) if assigns and expanded == [None] else None
             words += [assignment[0] + wrappers.UNKNOWN_VALUE] if assignment else expanded
+            if expanded == [None]:
+                outlines.append(self._outline(group))
+        self._outlines = tuple(outlines)
         return [*words[:_MAX_WORDS], None] if len(words) > _MAX_WORDS else words
 
     def _command(self, node: Node, more: list[Node]) -> _Outcome:
@@ -467,6 +509,8 @@ class _Shell:
         self._searches = True
         if words and words[0] in self._scope.functions:
             return self._call(words[0] or "", words[1:])
+        if words == ["continue"] and self._is_in_loop and not self._calling:
+            return _Outcome(True, str, continues=True)
         return self._run(words, self._scope.directory, env)
 
     def _call(self, name: str, parameters: list[Word]) -> _Outcome:
@@ -505,6 +549,8 @@ class _Shell:
         if words[0] == "test":
             return _Outcome(self._file_test(words[1:], directory), str)
         self._scope.run_builtin(words)
+        for name in words[1:] if words[0] in ("read", "mapfile", "readarray") else ():
+            self._line.outlines.assign(name or "")
         outcome = self._run_started(words, directory, env)
         self._add(words, directory, env)
         stdin = self._stdin
@@ -568,6 +614,8 @@ class _Shell:
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
         order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
         command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
+        applies = reversed_patches.source_of(command, self._line.commands)
+        command = command._replace(outlines=self._outlines, applies=applies)
         if self._disk.originals:
             command = new_worktrees.with_origin(command, self._disk)
         self._line.commands.append(command)

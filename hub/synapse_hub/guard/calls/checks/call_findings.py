@@ -9,7 +9,15 @@ from dataclasses import dataclass
 from synapse_git.agents.rights import Verdict
 from synapse_git.base.errors import CheckoutError, Refused
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.checks import claim_findings, given_answers, named_writers, takeover_calls, whole_writes
+from synapse_hub.guard.calls.checks import (
+    claim_findings,
+    given_answers,
+    named_writers,
+    saved_patches,
+    takeover_calls,
+    unnamed_worktrees,
+    whole_writes,
+)
 from synapse_hub.guard.calls.checks.edit_claims import EditClaims
 from synapse_hub.guard.calls.checks.foreseen_commits import ForeseenCommits
 from synapse_hub.guard.calls.checks.given_answers import Edits, GivenAnswers
@@ -81,7 +89,9 @@ class CallFindings:
         """Look everything up, but stop early once the call is refused for good. Raises: SynapseError, OSError."""
         scene, intent = self._scene, self._intent
         self._by_rules(has_history=has_history)
+        self.findings += saved_patches.findings(scene, intent.commands)
         self._by_claims()
+        self.findings += unnamed_worktrees.findings(scene, intent.commands)
         if self.decide().verdict is Verdict.FINAL:
             return
         self._drop_if_answered()

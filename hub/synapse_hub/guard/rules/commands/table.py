@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import assert_never
 
 from synapse_hub.guard.rules.commands.own_commands import own_call, own_step
+from synapse_hub.guard.shell.files import reversed_patches
 from synapse_hub.guard.shell.files.programs import SIGNALLERS, writes_besides
 from synapse_hub.guard.shell.git.forge_commands import forge_step
 from synapse_hub.guard.shell.git.git_command import git_step
@@ -69,6 +70,8 @@ def step_of(command: Command) -> Step:
         unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
         signals = (Signals(command.program, tuple(command.words[1:])),) if command.program in SIGNALLERS else ()
         step = Step(command.program or "this redirection", command.directory, (*signals, *unknown))
+    if command.applies and (applied := reversed_patches.application(command)):
+        step = replace(step, directory=applied.directory, effects=(*reversed_patches.effects(command), *step.effects))
     if command.made_from and not command.existing(step.directory):
         step = new_worktrees.seen_from_original(step, command)
     return replace(step, effects=(*files, *step.effects), order=command.order)

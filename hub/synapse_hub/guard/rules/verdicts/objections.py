@@ -51,6 +51,7 @@ from synapse_hub.guard.rules.model.facts import (
     StashEntry,
     StrayEntries,
     Unchecked,
+    UnnamedTargets,
     UsedWorktree,
 )
 from synapse_hub.guard.rules.model.owners import PERSON, Owner
@@ -147,7 +148,7 @@ def _harms(fact: Fact) -> Iterable[Harm]:  # noqa: C901 - one case for each kind
             return [Harm(PERSON, Verb.TAKE)]
         case Setting() | Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch():
             return ()
-        case StaleIndex() | StrayEntries() | RevertingCommit() | Unchecked():
+        case StaleIndex() | StrayEntries() | RevertingCommit() | UnnamedTargets() | Unchecked():
             return ()
         case _:
             assert_never(fact)
@@ -161,7 +162,7 @@ def _final(fact: Fact) -> Final | None:
             return Final.ALWAYS_DENIED
         case SignalledProcesses(foreign) if any(process.is_program for process in foreign):
             return Final.ALWAYS_DENIED
-        case StaleIndex() | StrayEntries() | RevertingCommit():
+        case StaleIndex() | StrayEntries() | RevertingCommit() | UnnamedTargets():
             return Final.NEEDS_CORRECTION
         case Unchecked():
             return Final.UNCHECKED

@@ -153,8 +153,7 @@ def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Deed:
     if (degree, verb) == (Degree.EDIT, "discard"):  # the question keeps that word for the worst
         verb = "delete"
     if loss.uncopied:
-        warning = "No copy is kept of a file that is too large or excluded, so it could not be brought back."
-        return Deed(verb, degree, loss.place.root, paths, warning=warning)
+        return Deed(verb, degree, loss.place.root, paths, warning=phrases.NO_COPY)
     if loss.comes_back == "cut off":
         return Deed(verb, degree, loss.place.root, paths, warning=phrases.CUT_OFF)
     return Deed(verb, degree, loss.place.root, paths, lasts=lasts)
@@ -215,7 +214,8 @@ def _of_stash(stash: Stash, harms: Sequence[Harm]) -> list[Deed]:
     paths = tuple(sorted({harm.item for harm in harms if harm.item not in ids}))
     if paths:
         thing = f"stashed work in {phrases.paths(paths, _MAX_NAMED_FILES)}"
-        dropped = Deed("drop the stash with", Degree.DISCARD, stash.place.root, thing=thing)
+        warning = phrases.NO_COPY if any(entry.uncopied for entry in stash.entries) else ""
+        dropped = Deed("drop the stash with", Degree.DISCARD, stash.place.root, thing=thing, warning=warning)
         deeds = [dropped._replace(ids=(*ids, *paths))] if ids else []
         if shown_ids.is_made_and_lost(stash):
             deeds.append(dropped._replace(paths=paths))
@@ -241,6 +241,7 @@ def _of_worktree(used: UsedWorktree, harms: Sequence[Harm]) -> Deed:
         warnings.append("Its session is open there.")
     if used.ignored:
         warnings.append(f"Git ignores {phrases.paths(used.ignored, _MAX_NAMED_FILES)} there, which would go too.")
+        warnings.append("There may be no copy of those.")
     root, verb = used.place.root, "move" if used.is_moved else "remove"
     thing = f"worktree {repo_paths.show(root)}"
     return Deed(verb, Degree.DISCARD, root, thing=thing, ids=shown_ids.of_worktree(used), warning=" ".join(warnings))

@@ -19,6 +19,7 @@ from synapse_hub.guard.rules.model.facts import (
     Setting,
     StaleIndex,
     StrayEntries,
+    UnnamedTargets,
 )
 from synapse_hub.guard.rules.verdicts.objections import STRUCTURAL_SETTINGS
 from synapse_hub.guard.rules.wording import advice, phrases
@@ -84,6 +85,15 @@ def stale_index(command: str, stale: StaleIndex) -> Explanation:
     files = phrases.paths([*stale.behind, *stale.staged], _MAX_NAMED)
     reason = f"{command} would revert a recent commit in {files}: the branch has moved, and the index was left behind."
     return Explanation(reason, (advice.catch_up(stale), _IF_INTENDED))
+
+
+def unnamed_targets(command: str, targets: UnnamedTargets) -> Explanation:
+    reason = (
+        f"{command} would delete {targets.kind} that the command line does not name. "
+        f"That may include {phrases.paths(targets.endangered, _MAX_NAMED)}, with somebody else's work."
+    )
+    listing = "git worktree list" if targets.kind == "worktrees" else "git branch -vv"
+    return Explanation(reason, (f"List them first, and then name each in a second call:  {listing}",))
 
 
 def stray_entries(command: str, strays: StrayEntries) -> Explanation:

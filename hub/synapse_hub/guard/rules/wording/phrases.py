@@ -25,6 +25,8 @@ _MAX_TITLE_CHARACTERS = 60
 _CREDENTIALS = re.compile(r"(?:(?<=^https://)|(?<=^http://))[^/]*@")
 CUT_OFF = "A running process still writes there. Git replaces the file, so its further output would be lost."
 
+NO_COPY = "No copy is kept of a file that is too large or excluded, so it could not be brought back."
+
 
 def by_file(harms: Iterable[Harm]) -> Holders:
     """Group the harms to files by their paths."""

@@ -40,6 +40,7 @@ from synapse_hub.guard.rules.model.facts import (
     Stash,
     StrayEntries,
     Unchecked,
+    UnnamedTargets,
     UsedWorktree,
 )
 from synapse_hub.guard.rules.model.owners import PERSON, Owner
@@ -113,6 +114,8 @@ def of(objection: Objection, reader: Reader) -> Explanation:  # noqa: C901 - one
             return fixed_reasons.partial_staging(command, fact)
         case StaleIndex():
             return fixed_reasons.stale_index(command, fact)
+        case UnnamedTargets():
+            return fixed_reasons.unnamed_targets(command, fact)
         case StrayEntries():
             return fixed_reasons.stray_entries(command, fact)
         case RevertingCommit(root, reverted):
@@ -237,6 +240,8 @@ def _stash(command: str, stash: Stash, harms: Sequence[Harm]) -> Explanation:
         lost = f"{command} would discard {phrases.persons_edits([*holders])}, which are only in the stash."
     elif holders:
         lost = f"{command} would discard unfinished work that is only in the stash: {phrases.with_owners(holders)}"
+    if lost and any(entry.uncopied for entry in stash.entries):
+        lost += f"\n{phrases.NO_COPY}"
     if not makers:
         return Explanation(lost, (advice.pop_instead(stash),))
 

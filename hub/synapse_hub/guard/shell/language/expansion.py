@@ -77,6 +77,20 @@ def value(nodes: Sequence[Node], shell: Shell) -> Word:
     return _joined(_tilde(list(_pieces(nodes, shell, _UNQUOTED)), shell))
 
 
+def fits(text: str, nodes: Sequence[Node], shell: Shell) -> bool | None:
+    """Match ``text`` against a pattern of ``case`` or ``[[``. None if that has more than text, ``*`` and ``?``."""
+    parts = []
+    for piece in _tilde(list(_pieces(nodes, shell, _UNQUOTED)), shell):
+        if piece.kind == "quoted":
+            parts.append(glob.escape(piece.text))
+        elif piece in (_UNKNOWN, _GAP) or re.search(r"[\[(|\\]", piece.text):
+            return None
+        else:
+            parts.append(piece.text)
+    pattern = "".join(parts)
+    return fnmatchcase(text, pattern) if max(len(text), len(pattern)) <= _MAX_TRIMMED_CHARACTERS else None
+
+
 def document(body: Node, shell: Shell) -> Word:
     """The text of a here-document whose delimiter is not quoted."""
     return _joined(list(_pieces([body], shell, _DOCUMENT)))

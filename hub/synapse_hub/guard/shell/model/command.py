@@ -61,6 +61,8 @@ class Command(NamedTuple):
     ``order``: its place in the line, and which commands have succeeded if it runs.
     ``made_from``: if it runs in a worktree that ``synapse-git new`` is about to make, the checkout where that runs.
     ``head``: the revision that names its own HEAD in that checkout.
+    ``outlines``: of the typed words that are unknown; see `unknown_words`.
+    ``applies``: if it applies a patch, the earlier command of the line that prints that.
     """
 
     words: list[Word]
@@ -73,6 +75,8 @@ class Command(NamedTuple):
     order: Order = Order()
     made_from: str = ""
     head: str = "HEAD"
+    outlines: tuple[str, ...] = ()
+    applies: Command | None = None
 
     @property
     def program(self) -> str:

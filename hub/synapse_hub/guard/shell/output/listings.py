@@ -17,7 +17,7 @@ from synapse_hub.guard.shell.files.programs import git_verb, only_reads
 from synapse_hub.guard.shell.git.git_words import GitWords, invocation
 from synapse_hub.guard.shell.model.command import Command, Word, joined
 from synapse_hub.guard.shell.model.limits import Limit
-from synapse_hub.guard.shell.output import checkout_state
+from synapse_hub.guard.shell.output import checkout_state, worktree_listing
 from synapse_hub.guard.shell.output.checkout_state import Branch, FileStatus, Untracked
 
 _MAX_LINES = 2000
@@ -36,6 +36,8 @@ def output_of(command: Command, earlier: Sequence[Command]) -> Word:
     """
     called = invocation(command)
     words = GitWords(called, ())
+    if words.verb == "worktree":
+        return worktree_listing.output_of(command, earlier)
     if words.verb not in _LISTINGS or len(command.words) > _MAX_WORDS or None in command.words:
         return None
     listing, options = _LISTINGS[words.verb]

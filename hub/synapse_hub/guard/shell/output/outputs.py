@@ -31,6 +31,9 @@ def output_of(words: list[Word], directory: str, disk: Disk, stdin: Output) -> W
             return _echo(given)
         case "printf", [template, *values]:
             return _printf(template, values)
+        case "seq", [_] | [_, _] if all(re.fullmatch("[0-9]{1,2}", word) for word in given):
+            first = int(given[0]) if given[1:] else 1
+            return "".join(f"{number}\n" for number in range(first, int(given[-1]) + 1))
         case "mktemp", _:
             return _mktemp(given, directory, disk)
         case "find", _:

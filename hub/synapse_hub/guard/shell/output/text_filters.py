@@ -15,10 +15,11 @@ from synapse_hub.guard.shell.model.regex import Regex, Unsupported
 
 _MAX_LINES = 2000
 _MAX_LINE_CHARACTERS = 1000
-_SED = re.compile(r"s/(?P<old>[^/]+)/(?P<new>[^/&\\]{0,100})/(?P<all>g?)|/(?P<pattern>[^/]+)/(?P<keeps>!?)d")
+_SED_SUBSTITUTION = re.compile(r"s([/|#])(?P<old>(?:(?!\1).)+)\1(?P<new>(?:(?!\1)[^&\\]){0,100})\1(?P<flags>g?p?)")
+_SED_SELECTION = re.compile(r"(/(?P<pattern>[^/]+)/|(?P<number>[0-9]{1,4}))(?P<negated>!?)(?P<verb>[dp])")
 _AWK = re.compile(r" *(?P<conditions>[^{]*?) *\{ *print \$(?P<field>[1-9]|NF);? *\} *")
 _AWK_ROW_NUMBER = re.compile(r"NR *(?P<operator>[<>]=?|[=!]=) *(?P<number>\d{1,8})")
-_AWK_MATCH = re.compile(r"(\$(?P<field>[1-9]|NF) *(?=!?~))?(?P<negated>!?)(?(field)~ *)/(?P<pattern>[^/]+)/")
+_AWK_MATCH = re.compile(r"(\$(?P<field>[1-9]|NF) *(?=!?~))?(?P<negated>!?)(?(field)~ *)/(?P<pattern>(\\/|[^/])++)/")
 _AWK_EQUALITY = re.compile(r'\$(?P<field>[1-9]|NF) *(?P<operator>[=!]=) *"(?P<text>[^"\\]*)"')
 _COMPARISONS = {"<": lt, "<=": le, ">": gt, ">=": ge, "==": eq, "!=": ne}
 _RANGE = re.compile(r"(?P<first>[1-9]\d{0,3})(?P<dash>-(?P<last>\d{1,4})?)?")
@@ -85,11 +86,20 @@ def _grep(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
 
 
 def _sed(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
-    script = _parsed(_SED, _operand(given))
-    wanted = Regex(script["old"] or script["pattern"], disk.check_time, extended=given.has("E", "r"))
-    if script["pattern"]:
-        return [line for line in lines if wanted.occurs_in(line) == bool(script["keeps"])]
-    return [_substituted(line, wanted, script["new"], everywhere=bool(script["all"])) for line in lines]
+    """One command. It prints either by default, or with ``-n`` and ``p``."""
+    text, extended = _operand(given), given.has("E", "r")
+    if given.has("n") != text.endswith("p"):
+        raise Unsupported
+    if script := _SED_SUBSTITUTION.fullmatch(text):
+        old = Regex(script["old"], disk.check_time, extended=extended)
+        printed = filter(old.occurs_in, lines) if given.has("n") else lines
+        return [_substituted(line, old, script["new"], everywhere="g" in script["flags"]) for line in printed]
+    script = _parsed(_SED_SELECTION, text)
+    keeps_matches = (script["verb"] == "p") != bool(script["negated"])
+    if script["number"]:
+        return [line for number, line in enumerate(lines, 1) if (number == int(script["number"])) == keeps_matches]
+    wanted = Regex(script["pattern"], disk.check_time, extended=extended)
+    return [line for line in lines if wanted.occurs_in(line) == keeps_matches]
 
 
 def _substituted(line: str, wanted: Regex, new: str, *, everywhere: bool) -> str:
@@ -119,7 +129,7 @@ def _awk_condition(text: str, disk: Disk) -> Callable[[int, str], bool]:
     if by_text := _AWK_EQUALITY.fullmatch(text):
         return lambda _, line: _COMPARISONS[by_text["operator"]](_awk_field(line, by_text["field"]), by_text["text"])
     search = _parsed(_AWK_MATCH, text)
-    wanted = Regex(search["pattern"], disk.check_time, extended=True)
+    wanted = Regex(search["pattern"].replace("\\/", "/"), disk.check_time, extended=True)
     return lambda _, line: wanted.occurs_in(_awk_field(line, search["field"])) != bool(search["negated"])
 
 
@@ -193,7 +203,7 @@ _FILTERS: dict[str, tuple[_Filter, str, str]] = {
     "awk": (_awk, "", ""),
     "cut": (_cut, "", "c d f"),
     "head": (_head, "", "n"),
-    "sed": (_sed, "E r", ""),
+    "sed": (_sed, "E r n", ""),
     "sort": (_sort, "r u n", ""),
     "tail": (_tail, "", "n"),
     "tr": (_tr, "d s", ""),

@@ -46,6 +46,10 @@ KNOWN = [
     *("git branch | awk 'NR>1 {print $1}'", "git branch | awk 'NR != 2 && !/top/ {print $NF}'"),
     *("git branch | awk '$1 == \"*\" {print $2}'", "git branch | awk '$1 !~ /^[*+]/ {print $1}'"),
     *("git branch | cut -c1 | tr -d ' ' | uniq", "git branch -v | tr -s ' ' | cut -d' ' -f2"),
+    *("git worktree list", "git -C .git/w worktree list --porcelain", "git worktree list | sed 1d", "seq 3", "seq 2 4"),
+    *("git worktree list --porcelain | sed -n 's/^worktree //p'", "git worktree list | sed -n /used/p"),
+    *("git worktree list | sed 's|^/||'", "git worktree list | awk '/git\\/w/ {print $1}'"),
+    "git branch | sed -n '2!p'",
     "printf '%s\\n' 10 9 10 | sort -nu",
     *("find d", "find d/ link -type f", "find link/ -iname '*.py'", "find . -maxdepth 1 -type l", "find missing"),
     *("find . -name .git -prune -o -empty -print", "find d -mindepth 2", "find d ! -path '*/e/*' -a -not -type d"),
@@ -104,6 +108,22 @@ def test_the_output_of_other_forms_is_unknown(source, top):
 def test_the_words_reach_the_command(line, expected, top):
     commands = read(line, str(top), asks_git=True)
     assert [word for command in commands if command.program == "use" for word in command.words[1:]] == expected
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        *('[ "$b" = topic ] && continue; use $b', '[ "$b" != main ] || continue; use $b', "use $b; continue; use 1"),
+        *("[[ $b == m* ]] && use $b", '[[ $b == "m*" ]] || use $b', 'if [[ $b != */"O"* ]]; then continue; fi; use $b'),
+        *("case $b in m*|used) continue;; topic) use 1;; esac; use $b", "case $b in fix/*) use $b;; *) use 1;; esac"),
+        *("(continue); use $b", "grep -q x gone && continue; use $b", "for i in 1; do continue; done; use $b"),
+        *("if grep -q x gone; then continue; fi; use $b", 'use "$b" "$rest"', "[ $b = main ] && { continue; }; use $b"),
+    ],
+)
+def test_a_loop_picks_the_same_items_as_in_the_shell(body, top):
+    line = f"while read -r b rest; do {body}; done < <(git branch --format '%(refname:short) a  b')"
+    used = [command.words[1:] for command in read(line, str(top), asks_git=True) if command.program == "use"]
+    assert [*map(" ".join, used)] == printed(f'use() {{ echo "$@"; }}; {line}', top).split("\n")
 
 
 def test_an_alias_that_multiplies_itself_is_refused(top):

@@ -1,0 +1,145 @@
+"""Whose uncommitted lines go when a patch file, a here-document or `synapse-git diff` is applied in reverse."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from synapse_git.base import files
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.files import file_lookups
+from synapse_hub.guard.rules.model import pathspecs
+from synapse_hub.guard.rules.model.facts import File, Finding, Loss
+from synapse_hub.guard.rules.model.owners import OWN, PERSON
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.files import reversed_patches
+from synapse_hub.guard.shell.files.reversed_patches import Application
+from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.guard.shell.model.effects import EVERYTHING, Discards
+from synapse_hub.guard.shell.model.options import arguments
+
+_FILE_HEADER = re.compile(rb"(?m)^--- ([^\t\r\n]+).*\n\+\+\+ ([^\t\r\n]+).*\n(?=@@)")
+_HUNK = re.compile(rb"(?m)^@@.*\n((?:[-+ \\].*\n?|\r?\n)*)")
+
+
+class _Hunk(NamedTuple):
+    """``found``: the lines that it expects in the file, of which those at ``taken`` go. ``restored``: those it adds."""
+
+    found: list[bytes]
+    taken: list[int]
+    restored: set[bytes]
+
+
+def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
+    """Find those losses. A reversed ``git diff`` of the same line is an effect of its step. Raises: CheckoutError."""
+    for command in commands:
+        applied = reversed_patches.application(command)
+        here = scene.checkout(applied.directory) if applied else None
+        if not applied or not here:
+            continue
+        if command.applies is None:
+            changed = [file for text in _texts(command, applied) for file in _by_text(scene, here, applied, text)]
+        elif command.applies.program == "synapse-git" and applied.is_reverse:
+            changed = [*_by_writer(scene, here, command.applies)]
+        else:
+            continue
+        if lost := tuple(file for file in changed if file.owners - {OWN}):
+            effect = Discards(tuple(file.path for file in lost))
+            uncopied = file_lookups.lacks_copy(lost, scene.unfinished(here))
+            name = "git apply" if command.program == "git" else command.program
+            yield Finding(name, Loss(effect, scene.place(here), lost, uncopied=uncopied))
+
+
+def _by_writer(scene: Scene, here: Checkout, diff: Command) -> Iterator[File]:
+    """The files of ``synapse-git diff [WRITER] [-- PATH…]``, each with the owners whose changes that prints."""
+    words = [word or "" for word in diff.words[2:]]
+    separator = words.index("--") if "--" in words else len(words)
+    given = arguments(words[:separator], "turn agent C")
+    if not given.operands and given.has("turn", "last"):
+        return  # only the history knows whose turn that is
+    unfinished = scene.unfinished(here)
+    for path in pathspecs.matching(here, diff.directory, words[separator + 1 :] or EVERYTHING, unfinished):
+        owners = scene.owners(unfinished[path].ownership.owners, here)
+        if given.operands == ["you"]:
+            owners &= {PERSON}
+        elif given.operands:
+            owners = frozenset(owner for owner in owners if given.operands[0] in (owner.name, owner.ended))
+        yield File(path, owners)
+
+
+def _texts(command: Command, applied: Application) -> Iterator[bytes]:
+    yield from (os.fsencode(text) for text in command.input if "\n" in text)
+    for path in filter(os.path.isfile, applied.files):
+        with suppress(OSError):
+            yield files.read(path, HISTORY_MAX_FILE_BYTES)
+
+
+def _by_text(scene: Scene, here: Checkout, applied: Application, patch: bytes) -> Iterator[File]:
+    """The files that a unified diff takes back, each with the owners of the lines that go."""
+    parts = _FILE_HEADER.split(patch)
+    for old, new, body in zip(parts[1::3], parts[2::3], parts[3::3], strict=True):
+        was_saved_reversed = old.startswith(b"b/")  # by `git diff -R`
+        if applied.is_reverse == was_saved_reversed:
+            continue
+        path = _target(here, applied, old if new == b"/dev/null" else new)
+        state = scene.unfinished(here).get(path)
+        if state is None:
+            continue
+        writers = state.ownership.owners
+        lines = scene.recorder(here).owned(state).lines
+        if lines is not None and not state.ownership.whole:
+            hunks = [_read_hunk(text, is_reverse=applied.is_reverse) for text in _HUNK.findall(body)]
+            writers = NOBODY.union(*(_undone_by(hunk, lines) for hunk in hunks))
+        yield File(path, scene.owners(writers, here))
+
+
+def _target(here: Checkout, applied: Application, header: bytes) -> str:
+    """The file that a header means, as Git calls it; '' if the command skips it."""
+    name = "/".join(pathspecs.unquoted(os.fsdecode(header)).split("/")[applied.strip :])
+    if any(fnmatchcase(name, pattern) for pattern in applied.excluded):
+        return ""
+    if applied.only and not any(fnmatchcase(name, pattern) for pattern in applied.only):
+        name = next((path for path in applied.only if path.endswith(f"/{name}")), "")
+    full = joined(os.path.realpath(applied.directory), name)
+    # In a subdirectory, Git still takes the paths of its own diffs from the top.
+    return os.path.relpath(full, os.path.realpath(here.root)) if name and os.path.lexists(full) else name
+
+
+def _read_hunk(text: bytes, *, is_reverse: bool) -> _Hunk:
+    goes, returns = (b"+", b"-") if is_reverse else (b"-", b"+")
+    hunk = _Hunk([], [], set())
+    for row in text.rstrip(b"\r\n").split(b"\n"):
+        mark, line = row[:1], row[1:].rstrip()
+        if mark == goes:
+            hunk.taken.append(len(hunk.found))
+        if mark == returns:
+            hunk.restored.add(line)
+        elif mark != b"\\":
+            hunk.found.append(line)
+    return hunk
+
+
+def _undone_by(hunk: _Hunk, lines: Sequence[Line]) -> Writers:
+    """The writers whose changes the hunk takes back. Where its context has changed, equal lines count anywhere."""
+    positions = [index for index, line in enumerate(lines) if not line.removed_by]
+    texts = [lines[index].text.rstrip() for index in positions]
+    size = len(hunk.found)
+    starts = [start for start, text in enumerate(texts) if [text] == hunk.found[:1]]
+    starts = [start for start in starts if texts[start : start + size] == hunk.found]
+    if len(starts) == 1:
+        taken = [lines[positions[starts[0] + offset]] for offset in hunk.taken]
+        bounds = [0, *positions, len(lines)]
+        nearby = lines[bounds[starts[0]] : bounds[starts[0] + size + 1]]
+    else:
+        going = {hunk.found[offset] for offset in hunk.taken}
+        taken = [lines[index] for index, text in zip(positions, texts, strict=True) if text in going]
+        nearby = lines
+    restored = [line for line in nearby if line.text.rstrip() in hunk.restored]
+    return NOBODY.union(*(line.added_by for line in taken), *(line.removed_by for line in restored))

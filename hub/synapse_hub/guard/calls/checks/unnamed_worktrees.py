@@ -1,0 +1,63 @@
+"""Judge a forced removal of worktrees that only the shell can name by its worst case."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
+
+from synapse_git.agents.rights import Verdict
+from synapse_hub.guard.rules.files import file_lookups
+from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.verdicts import objections
+from synapse_hub.guard.rules.verdicts.decision import decide
+from synapse_hub.guard.shell.files.programs import git_verb
+from synapse_hub.guard.shell.git.git_words import GitWords, invocation
+from synapse_hub.guard.shell.language import unknown_words
+from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.guard.shell.model.effects import Removes
+from synapse_hub.guard.shell.model.options import arguments
+
+
+def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
+    """Name one worktree that such a removal must not take, if there is any. Raises: CheckoutError."""
+    for name, directory, pattern in dict.fromkeys(_removals(commands)):
+        here = scene.checkout(directory) if directory else scene.home
+        for root in file_lookups.worktree_roots(here)[1:] if here else ():
+            if fnmatchcase(os.path.basename(root), pattern) and _would_harm(scene, root):
+                yield Finding(name, UnnamedTargets("worktrees", (root,)))
+                return
+
+
+def _removals(commands: Sequence[Command]) -> Iterator[tuple[str, str, str]]:
+    """For each such command: what to call it, where it runs, and a wildcard for the worktree's name."""
+    added = set[str]()
+    listed_in = ""
+    for command in commands:
+        outline = command.outlines[-1] if command.outlines else ""
+        if git_verb(command) == "worktree":
+            words = GitWords(invocation(command), ())
+            is_unnamed = words.operands[1:2] == [None]
+            if words.subcommand == "list":
+                listed_in = words.directory
+            elif words.subcommand == "add" and is_unnamed:
+                added.update(command.outlines)
+            elif words.subcommand == "remove" and is_unnamed and words.has("f", "force") and outline not in added:
+                yield words.name, words.directory, unknown_words.name_pattern(outline)
+        elif listed_in and outline not in added and _removes_listed_folders(command):
+            yield "rm", listed_in, unknown_words.name_pattern(outline)
+
+
+def _removes_listed_folders(command: Command) -> bool:
+    """Is it an ``rm -r`` whose operands come from a loop or from ``xargs``?"""
+    if command.program != "rm" or None not in command.words:
+        return False
+    is_fed = command.order.repeats or not command.outlines
+    return is_fed and arguments(command.words[1:], "").has("r", "R", "recursive")
+
+
+def _would_harm(scene: Scene, root: str) -> bool:
+    facts = file_lookups.removed(scene, Removes((os.path.realpath(root),), by_name=False))
+    decision = decide(objections.collect(Finding("", fact) for fact in facts), can_confirm=True)
+    return decision.verdict is not Verdict.ALLOW

@@ -1,0 +1,113 @@
+"""Follow moved files through the rest of a command line, to find those that it then deletes.
+
+The look-up of the later step cannot find them, since their new names do not exist yet.
+"""
+
+from __future__ import annotations
+
+import glob
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from fnmatch import fnmatchcase
+
+from synapse_git.base import repo_paths
+from synapse_git.repo import git
+from synapse_hub.guard.rules.files.git_dir_lookups import unlinked
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.command import joined
+from synapse_hub.guard.shell.model.effects import Cleans, Discards, Effect, Removes, Stages, Step, Writes
+
+# By its present path, the places at which a file's content will be.
+_Places = dict[str, set[str]]
+
+
+def deleted_later(scene: Scene, move: Removes, files: Iterable[str]) -> set[str]:
+    """Those of the absolute ``files`` of which no copy is left at the end of the line. Raises: CheckoutError."""
+    later = scene.later_steps()
+    if not move.moved_to or not later:
+        return set()
+    places = {file: {file} for file in files}
+    _follow(places, scene.current, move)
+    is_staged = scene.current.name == "git mv"
+    for step in later:
+        for effect in step.effects:
+            is_staged |= isinstance(effect, Stages)
+            if isinstance(effect, Cleans) and not is_staged:
+                _delete(places, [*_cleaned(step, effect, unlinked(move.new_names))])
+            _follow(places, step, effect)
+    return {file for file, left in places.items() if not left}
+
+
+def _follow(places: _Places, step: Step, effect: Effect) -> None:
+    match effect:
+        case Removes(paths, moved_to=""):
+            _delete(places, paths)
+        case Removes(paths):
+            for old, new in zip(paths, _new_names(step, effect), strict=False):
+                _copy(places, old, new)
+                _delete(places, [old])
+        case Discards(specs, revision="") if step.directory:  # git rm
+            _delete(places, [joined(step.directory, spec) for spec in specs if spec])
+        case Writes(path, in_place, source):
+            (target,) = unlinked([path])
+            if not in_place:
+                for left in places.values():
+                    left.discard(target)
+            elif places.get(target):  # it is written back from its copy, as by `sed … a.bak >a`
+                places[target].add(target)
+            if source:
+                _copy(places, source, path)
+        case _:
+            pass
+
+
+def _new_names(step: Step, move: Removes) -> Sequence[str]:
+    if step.name == "git worktree move" and (target := step.words[-1]):
+        return [joined(step.directory, target)]
+    return move.new_names
+
+
+def _copy(places: _Places, source: str, target: str) -> None:
+    source, target = unlinked([source, target])
+    for left in places.values():
+        for place in [*left]:
+            if matched := _match(source, place):
+                keeps_name = matched != source  # a wildcard is copied into a directory
+                new = joined(os.path.dirname(target), os.path.basename(matched)) if keeps_name else target
+                left.add(new + place.removeprefix(matched))
+
+
+def _delete(places: _Places, paths: Sequence[str]) -> None:
+    for path in unlinked(paths):
+        for left in places.values():
+            left -= {place for place in left if _match(path, place)}
+
+
+def _match(operand: str, place: str) -> str:
+    """``place`` or the directory above it that ``operand`` names; else ''.
+
+    A wildcard below a new name is still unexpanded, since nothing matches it yet.
+    """
+    if repo_paths.covers(operand, place):
+        return operand
+    if not glob.has_magic(operand):
+        return ""
+    above = "/".join(place.split("/")[: operand.count("/") + 1])
+    return above if fnmatchcase(above, operand) else ""
+
+
+def _cleaned(step: Step, clean: Cleans, new_names: Sequence[str]) -> Iterator[str]:
+    """Those of the untracked ``new_names`` that a ``git clean`` may take."""
+    if not os.path.isdir(step.directory):
+        return
+    directory = os.path.realpath(step.directory)
+    separator = clean.arguments.index("--")
+    options, specs = clean.arguments[:separator], clean.arguments[separator + 1 :]
+    excluded = [option.removeprefix("--exclude=") for option in options if option.startswith("--exclude=")]
+    for name in new_names:
+        if any(fnmatchcase(os.path.basename(name), pattern.strip("/")) for pattern in excluded):
+            continue
+        if any(_match(joined(directory, spec), name) for spec in specs or (".",)):
+            is_ignored = bool(git.output(directory, "check-ignore", "--no-index", "--", name, ok=(0, 1, 128)))
+            if "-x" in options or is_ignored == ("-X" in options):
+                yield name

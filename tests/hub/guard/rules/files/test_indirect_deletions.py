@@ -1,0 +1,131 @@
+"""Deletions that no single word shows: listed or unnamed worktrees, reversed diffs, and a move before a removal."""
+
+import os
+
+import pytest
+
+from tests.hub.guard.commanding import box, repo, sh
+from tests.simulated_agent.agent import SimulatedAgent
+
+__all__ = ["box", "repo"]
+
+PATHS = "git worktree list --porcelain | sed -n 's/^worktree //p'"
+REMOVE = 'git worktree remove --force "$w"'
+UNNAMED = "./stale-trees | xargs -n1 git worktree remove --force"
+
+
+def check(agent, **lines_by_verdict):
+    expected = {line: verdict for verdict, lines in lines_by_verdict.items() for line in lines}
+    assert {line: str(agent.dry_run(line).decision) for line in expected} == expected
+
+
+def test_an_agent_removes_its_own_worktrees_in_any_way_but_not_the_persons(box, repo):
+    agent = SimulatedAgent(box, repo)
+    agent.run(f"git worktree add -q {repo}-scratch1")
+    agent.write(f"{repo}-scratch1/probe.txt")
+    sh(box, repo, f"git worktree add -q {repo}-old")
+    check(agent, allow=[UNNAMED, f"for w in $({PATHS}); do {REMOVE}; done"])
+    sh(box, repo, f"echo idea >{repo}-old/notes")
+    check(
+        agent,
+        allow=[
+            f"w={repo}-scratch1; {REMOVE}",
+            f"for w in {repo}-scratch*; do {REMOVE}; done",
+            f"{PATHS} | grep scratch | while read -r w; do {REMOVE}; done",
+            f"git worktree list | while read -r w _; do case $w in *scratch*) {REMOVE};; esac; done",
+            f"git worktree add ../scratch2; for w in $({PATHS} | grep scratch); do {REMOVE}; done",
+            f'w=$(mktemp -d); git worktree add "$w"; make; {REMOVE}',
+            f"w=$(./fresh-path); trap '{REMOVE}' EXIT; git worktree add $w; make",
+            f'for w in $(./fresh-paths); do git worktree add "$w"; {REMOVE}; done',
+            f'w="${{TMPDIR:-/tmp}}/try-$$"; {REMOVE}',
+            f"for n in $(./numbers); do git worktree remove -f {repo}-scratch$n; done",
+            UNNAMED.removesuffix(" --force"),
+            f"git worktree move {repo}-old {repo}-new",
+        ],
+        ask=[
+            f"{PATHS} | tail -n +2 | while read -r w; do {REMOVE}; done",
+            "git worktree list | awk '{print $1}' | xargs -n1 git worktree remove -f",
+            f"{PATHS} | sed 1d | xargs rm -rf",
+            f"git worktree move {repo}-old {repo}-new && git worktree remove -f {repo}-new",
+        ],
+        deny=[
+            UNNAMED,
+            f"w=$(./fresh-path); git worktree add $w; w=$(./oldest); {REMOVE}",
+            f"git worktree add $w; ./stale-trees | while read -r w; do {REMOVE}; done",
+            f"w=$BASE-old; {REMOVE}",
+            f"{PATHS} | ./stale | xargs rm -rf",
+        ],
+    )
+    refusal = agent.dry_run(UNNAMED).refusal
+    assert f"{repo.name}-old" in refusal and "List them first" in refusal
+
+
+@pytest.mark.parametrize("holder", ["person", "agent"])
+def test_a_reversed_diff_is_a_discard(box, repo, holder):
+    sh(box, repo, "seq 30 >src/long.txt; git add .; git commit -qm long")
+    agent, saved = SimulatedAgent(box, repo), f"{repo}.patch"
+    agent.write("src/b.py")
+    agent.edit("src/long.txt", "\n25\n", "\n25\n}\n")
+    agent.run(f"git diff >{saved}.own")
+    if holder == "agent":
+        other = SimulatedAgent(box, repo)
+        other.edit("src/long.txt", "\n5\n", "\n5\n}\n")
+    else:
+        sh(box, repo, r"perl -pi -e 's/^5$/5\n}/' src/long.txt")
+    sh(box, repo, f"git diff >{saved}; git diff -R >{saved}.back")
+    discards = [
+        *("git diff src/long.txt | git apply -R", "git diff HEAD -- src | patch -Rp1", "git diff -R | git apply"),
+        *("git apply --reverse <(git diff)", 'd=$(git diff); echo "$d" | git apply -R', "git diff >p; git apply -R p"),
+        *("git diff >p; git diff src/b.py; patch -R -p1 <p", "cd src; git diff long.txt | git -C .. apply -R"),
+        *(f"git apply -R {saved}", f"cat {saved} | patch -R -p1", f"git apply {saved}.back"),
+        f"git apply -R <<'END'\n{sh(box, repo, 'git diff')}END",
+        "git show HEAD:src/long.txt | diff -u - src/long.txt | patch -R src/long.txt",
+        f"synapse-git diff {other.name if holder == 'agent' else 'you'} | git apply -R",
+    ]
+    harmless = [
+        *("git diff src/b.py | git apply -R", f"git diff; git apply -R {saved}.own", "git diff | git apply -R --check"),
+        *("git diff | patch -R -p1 --dry-run", "git diff HEAD~2 HEAD~ | git apply -R", f"git apply {saved}"),
+        *("git diff | git apply -R --include=src/b.py", f"git apply -R --exclude='*.txt' {saved}"),
+        *("git diff; git show HEAD~ | git apply -R", f"synapse-git diff {agent.name} | git apply -R"),
+    ]
+    check(agent, allow=harmless, **{"deny" if holder == "agent" else "ask": discards})
+
+
+def test_what_is_moved_and_then_deleted_counts_as_deleted(box, repo):
+    sh(box, repo, "echo mine >>src/a.py")
+    check(
+        SimulatedAgent(box, repo),
+        ask=[
+            *("mv src old && mkdir src && rm -rf old", "mv src old; mv old older; rm -r older", "mv src old; rm old/*"),
+            *("mv src old; rm old/a.py", "mkdir bin; mv src/a.py bin; rm -r bin", "git mv src old; git rm -rf old"),
+            *("mv src old; git clean -fd", "mv src/a.py a.bak; echo new >a.bak"),
+        ],
+        allow=[
+            *("mv src old; make; mv old src; rm -rf old", "mv src old; rm old/b.py", "git mv src old; git clean -fd"),
+            *("mv src old; mv old/a.py .; rm -r old", "mv src old; cp -r old new; rm -r old"),
+            "mv src old; mkdir new; mv old/* new; rm -r old",
+        ],
+    )
+
+
+def test_each_question_says_that_a_large_file_has_no_copy(box, repo):
+    sh(box, repo, f"git worktree add -q {repo}-w")
+    for path in (repo / "src/a.py", repo / "logo.psd", repo.with_name(f"{repo.name}-w") / "logo.psd"):
+        path.write_bytes(os.urandom(6_000_000))
+    agent = SimulatedAgent(box, repo)
+    lines = [
+        *("git clean -fd", "git reset --hard", "mv src old; rm -r old"),
+        *("git diff --binary | git apply -R", f"git worktree remove -f {repo}-w", "git stash -u && git stash drop"),
+    ]
+    for line in lines:
+        outcome = agent.dry_run(line)
+        assert "no copy" in outcome.question.lower(), f"{line}: {outcome}"
+
+    # A file that the call names is copied although it is large.
+    content = (repo / "logo.psd").read_bytes()
+    removal = agent.begin_command("rm logo.psd")
+    assert removal.question and "no copy" not in removal.question.lower()
+    agent.shell("rm logo.psd")
+    agent.end(removal)
+    box.done("synapse-git", "recover", "logo.psd", cwd=repo)
+    assert (repo / "logo.psd").read_bytes() == content
