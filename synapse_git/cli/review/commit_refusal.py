@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.agents import agent_states, background_waits
+from synapse_git.agents import agent_states, background_waits, handoff_advice
 from synapse_git.agents.known_actors import Activity
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
@@ -45,6 +45,7 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
         fix = _for_agent(context, work, request, plan, call)
         if wait := _background_wait(context, work, request, plan):
             fix = f"Commit your other files: {_other_files(call)}. {wait}"
+        fix = " ".join([*_handoffs(context, work, plan), fix])
     if all(tie.reason == "name" for tie in plan.ties):
         fix = f"If the name is also defined elsewhere, add --force. {fix}"
     elif all(tie.reason in ("name", "superseded") for tie in plan.ties):
@@ -151,17 +152,26 @@ def _together(context: Context, work: Work, request: Request, plan: Plan, call: 
 
 def _for_agent(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
     states = agent_states.read(context.hub, HubActors(context.hub))
-    if fix := _for_joined_files(context, work, request, plan, call):
-        return fix
     idle = [name for name in names_of(plan.others) if states.of(name).is_idle_or_ended]
     if not idle and _can_go_first(work, plan):
         return f"Wait until those are committed, or commit your other files: {_other_files(call)}"
+    if fix := _for_joined_files(context, work, request, plan, call):
+        return fix
     together = _together(context, work, request, plan, call)
     why = f"{idle[0]} is idle. " if idle else ""
     partners = {change.writer for change in prerequisites.find(work, request, plan)}.difference(request.writers)
     if partners and all(states.of(name).activity is Activity.IDLE for name in partners):
         return f"{why}Commit your other files: {_other_files(call)}. Or run this, which asks the user, to {together}"
     return f"{why}Commit your other files: {_other_files(call)}. The user can {together}"
+
+
+def _handoffs(context: Context, work: Work, plan: Plan) -> list[str]:
+    """The advice for each working agent in the way, unless those can simply commit first."""
+    states = agent_states.read(context.hub)
+    working = [name for name in names_of(plan.others) if states.of(name).state == "working"]
+    if not working or _can_go_first(work, plan):
+        return []
+    return [handoff_advice.for_joint_commit(work_access.acting_agent(context), name) for name in working]
 
 
 def _background_wait(context: Context, work: Work, request: Request, plan: Plan) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from synapse_git.agents import background_waits
+from synapse_git.agents import background_waits, handoff_advice
 from synapse_git.agents.ended_holders import takeover
 from synapse_git.agents.printed_waits import PrintedWait
 from synapse_git.agents.rights import Relation, Verdict
@@ -87,6 +87,8 @@ def _about_final(ruling: Ruling, reader: Reader, *, is_alone: bool) -> Sequence[
         return ()
     if isinstance(fact, ChangedLines):
         return holder_advice.about_lines(reader, fact, holder)
+    if isinstance(fact, NamedWork) and fact.is_joint and holder.relation is Relation.WORKING:
+        return [handoff_advice.for_joint_commit(reader.agent, holder.name), *holder_advice.about_owner(reader, holder)]
     return holder_advice.about_owner(reader, holder)
 
 
