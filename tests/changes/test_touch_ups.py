@@ -93,7 +93,8 @@ def test_a_rename_is_one_change_also_where_it_crosses_an_edit_of_a_committed_lin
     ]
     for step in steps[::-1] if renames_first else steps:
         step()
-    assert "amount" in box.synapse("commit", "-m", "x", "--of", "ana").err
+    if renames_first:
+        assert "amount" in box.synapse("commit", "-m", "x", "--of", "ana").err
     assert repo.undo("ana").left == []
     assert repo.read("main.py") == head["main.py"].replace("net", "amount")
     repo.synapse("recover", "main.py")
@@ -160,7 +161,7 @@ def test_each_writer_commits_alone_after_a_refactoring_across_the_others_lines(s
     assert b"".join(head).decode() == text_of(lines)
 
 
-def test_commit_says_whose_touch_up_it_has_and_undo_takes_it_out(box):
+def test_commit_says_whose_rename_it_lacks_and_undo_takes_it_out(box):
     repo = Recorded(box, {"a.py": "def old(): pass\n", "b.py": "top\n"})
     repo.write("ana", "b.py", "top\nx = old()\n")
     repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
@@ -168,8 +169,8 @@ def test_commit_says_whose_touch_up_it_has_and_undo_takes_it_out(box):
     assert (repo.status(), repo.read("b.py")) == ([" M b.py"], "top\nx = old()\n")
 
     repo.run("ben", "perl -pi -e s/old/new/ a.py b.py")
-    assert "with renames or formatting by ben" in repo.synapse("commit", "-m", "x", "--of", "ana")
-    assert (repo.status(), repo.git("show", "HEAD:b.py")) == ([" M a.py"], "top\nx = new()\n")
+    assert "before the uncommitted rename by ben" in repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert (repo.status(), repo.git("show", "HEAD:b.py")) == ([" M a.py", " M b.py"], "top\nx = old()\n")
 
 
 def test_diff_says_that_it_leaves_out_touch_ups(box):

@@ -8,14 +8,14 @@ from typing import NamedTuple
 from synapse_git.changes.commit import committing, turn_results, waiting_deletions
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.commit.turn_results import TurnResult
-from synapse_git.changes.dividing import file_cuts
+from synapse_git.changes.dividing import file_cuts, renamed_words
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.turns import gaps
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import EXECUTABLE, FileWork, Work, by, matches, names_of
-from synapse_git.history.lines import line_owners, line_refactorings
+from synapse_git.history.lines import import_owners, line_owners, line_refactorings
 from synapse_git.history.lines.line_matching import without_end
 from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers
 
@@ -108,9 +108,11 @@ def _divide_files(work: Work, request: Request) -> Plan:
             continue
         if cut := _cut(work, file, chosen_in.get(file.path, chosen), asked.get(file.path)):
             cuts.append(cut)
-            ties += _outdated_lines(cut, request) if file.path in asked else ()
+            ties += _outdated_lines(file, cut, request) if file.path in asked else ()
     whole = results.keys() - shortened
     ties[:0] = [tie for tie in divide(work, cuts) if not (tie.path in whole and _is_to_later_turns(work, tie))]
+    tied = {tie.path for tie in ties}
+    ties += [tie for tie in renamed_words.ties(cuts) if tie.path not in tied]
     allowed = dict.fromkeys((*DOUBTS, "superseded"), request.force) | {"one_piece": request.takes_whole_files}
     return Plan(parts, [tie for tie in ties if tie.left_out and not allowed.get(tie.reason)], cuts, shortened)
 
@@ -156,7 +158,7 @@ def _cut(work: Work, file: FileWork, chosen: Chosen, part: Part | None) -> Cut |
     lines = file_cuts.lines_of(work, file)
     if lines is None:
         return None
-    selection = separation.to_commit(lines, chosen)
+    selection = part.own.selection if part and part.own else separation.to_commit(lines, chosen)
     paths = file_cuts.paths_of(file)
     if not any(map(chosen, file.owners)):
         paths = Paths(paths.base, paths.base, paths.whole)
@@ -186,16 +188,18 @@ def _of_whole_file(part: Part, chosen: Chosen) -> Iterator[Tie]:
         yield tie
 
 
-def _outdated_lines(cut: Cut, request: Request) -> Sequence[Tie]:
+def _outdated_lines(file: FileWork, cut: Cut, request: Request) -> Sequence[Tie]:
     """A line that another writer has rewritten may have been a secret or a bug, so its text is not committed."""
     lines = cut.lines
     existing = {without_end(line.text) for line in lines if line.is_moved or not (line.added_by and line.removed_by)}
-    refactored = set(line_refactorings.replaced(lines))
+    harmless = {*line_refactorings.replaced(lines), *import_owners.built_on(lines)}
+    # The text from before a rename is not among these.
+    rewritten = {line.text for line in file.owned.lines or () if line.removed_by}
     for index in cut.result.indexes:
         line = lines[index]
         if request.without_corrections and all(YOU in writer.candidates for writer in line.removed_by):
             continue
-        if without_end(line.text) not in existing and index not in refactored:
+        if line.text in rewritten and without_end(line.text) not in existing and index not in harmless:
             detail = "the line was rewritten, and its earlier text is not in the file any more"
             return [Tie(cut.path, cut.line_number(index), "outdated", line.added_by, line.removed_by, detail)]
     return []

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
@@ -23,6 +23,7 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
     lines = file.owned.lines
     if lines is None or target is None or not target.mode:
         return bool(writers & file.owners)
+    lines = list(import_owners.by_way_of(lines, line_matching.split(target.content or b"")))
     before = Counter(map(fingerprint, line_owners.current(lines)))
     after = Counter(map(fingerprint, line_matching.split(target.content or b"")))
     gone, back = before - after, after - before

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.work import separation
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.equal_blocks import code_of
 from synapse_git.history.lines.line_matching import indentation, is_significant
 from synapse_git.history.lines.line_order import overlap
@@ -199,8 +199,9 @@ def joined_files(files: Mapping[str, Sequence[Line]], chosen: Chosen) -> dict[st
     together: list[tuple[str, Writers]] = []
     for path, recorded in files.items():
         lines = separation.as_committed(recorded, lambda _: True)
+        imports = {lines[index] for index in import_owners.built_on(lines)}
         for span in separation.blocks(lines):
-            rewritten = separation.rewritten(lines[span.start : span.stop])
+            rewritten = separation.rewritten(lines[span.start : span.stop]) - imports
             together += [(path, line.added_by | line.removed_by) for line in rewritten]
     for move in shared_moves(files):
         if editors := move.edits():

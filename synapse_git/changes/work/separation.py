@@ -7,7 +7,14 @@ from itertools import groupby
 from typing import NamedTuple
 
 from synapse_git.changes.work import json_commas
-from synapse_git.history.lines import line_matching, line_order, line_owners, line_refactorings, line_touch_ups
+from synapse_git.history.lines import (
+    line_matching,
+    line_order,
+    line_owners,
+    line_refactorings,
+    line_renames,
+    line_touch_ups,
+)
 from synapse_git.history.lines.line_matching import Hunk, is_significant, without_end
 from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
@@ -185,7 +192,7 @@ def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:
             at += 1
             continue
         group = block[at : at + len(touch_up.after)]
-        if not _reads_as(group, touch_up.after):  # its owner has changed a part of it since
+        if not line_renames.reads_as(group, touch_up.after):  # its owner has changed a part of it since
             result.append(line._replace(touch_up=None))
             at += 1
             continue
@@ -196,12 +203,6 @@ def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:
         result += [Line(new.text, touch_up.by) for new in group]
         at += len(group)
     return result
-
-
-def _reads_as(group: Sequence[Line], texts: Sequence[bytes]) -> bool:
-    """Are these one writer's live lines with that text, but for a comma or line end that was added for the next one?"""
-    is_whole = all(line.added_by == group[0].added_by and not line.removed_by for line in group)
-    return is_whole and [line.text.rstrip(b",\r\n") for line in group] == [text.rstrip(b",\r\n") for text in texts]
 
 
 def _mended(lines: list[Line], whole: bytes) -> list[Line]:

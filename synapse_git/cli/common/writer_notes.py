@@ -50,5 +50,5 @@ def touch_ups(context: Context, files: Iterable[FileWork], writers: Sequence[str
     owner = work_access.all_called(context, names_of(owners))
     return (
         f"renames and formatting by {editor} in {output.listed(paths)} count as changes by {owner}, who added those "
-        "lines. They cannot be committed without the lines, and go in when those do"
+        "lines. They cannot be committed before the lines are"
     )

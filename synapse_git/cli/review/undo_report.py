@@ -127,6 +127,10 @@ class UndoReport(NamedTuple):
             report.append(f"That includes your corrections at {texts.few(places)}.")
         if outcome.forced:
             report += ["Check these conflicts, which --force overrides:", *self.places(outcome.forced)]
+        for file in outcome.done:
+            if file.kept_imports:
+                names, path = ", ".join(map(texts.said, file.kept_imports)), repo_paths.show(file.path)
+                report.append(f"note: the import of {names} stays in {path}, since other changes need it")
         for path in outcome.unparsable:
             report.append(f"warning: after this undo, {repo_paths.show(path)} no longer parses")
         if outcome.unchecked:

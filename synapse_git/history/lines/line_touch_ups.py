@@ -61,6 +61,10 @@ class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
         """Empty if only the layout has changed."""
         return _swaps(b" ".join(self.before), b" ".join(self.after))
 
+    def renames(self) -> list[Swap]:
+        """Its swaps without those of a keyword."""
+        return [swap for swap in self.swaps() if not is_keyword_swap(swap)]
+
 
 def names_in(text: bytes) -> set[bytes]:
     return {*re.findall(_NAME, text)}
@@ -108,7 +112,7 @@ def is_made_in(swap: Swap, before: bytes, after: bytes) -> bool:
 
 def repeated_on(text: bytes, touch_up: TouchUp) -> bytes:
     """``text`` with the new names and the new indentation that ``touch_up`` has given to a line in its place."""
-    names = {swap.old: swap.new for swap in touch_up.swaps() if not is_keyword_swap(swap)}
+    names = {swap.old: swap.new for swap in touch_up.renames()}
     text = re.sub(_NAME, lambda name: names.get(name[0], name[0]), text)
     before, after = indentation(touch_up.before[0]), indentation(touch_up.after[0])
     if text.strip() and text.startswith(before):

@@ -9,8 +9,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import import_owners, line_matching, line_owners, line_renames
 from synapse_git.history.lines.line_owners import FRESH, Line
+from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writers
 
 # With more writers in a file than this, not all of their combinations are tried.
@@ -19,15 +20,43 @@ _MAX_COMBINED_WRITERS = 4
 
 def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
+    if (result := _by_writers(lines, head)) is not None:
+        return result
+    # A commit may have taken a line without another's rename, or only some names of an import.
+    restated = import_owners.by_way_of(_with_renames_left_out(lines, head), head, is_head=True)
+    if restated != lines and (result := _by_writers(restated, head)) is not None:
+        return result
+    lines = restated
+    by_diff = line_owners.diffed_against(lines, head)
+    if not _unowned(by_diff):
+        return by_diff
+    return min(by_diff, _by_regions(lines, head), key=_unowned)
+
+
+def _by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | None:
+    """The lines after a commit of exactly some writers' changes. None if ``head`` is no such commit."""
     for committed in _groups(lines, head):
         if line_owners.with_only(lines, committed.__contains__) == head:
             result = _after_commit(lines, committed)
             if _head_of(result) == head:  # not if the last line has got a line end
                 return result
-    by_diff = line_owners.diffed_against(lines, head)
-    if not _unowned(by_diff):
-        return by_diff
-    return min(by_diff, _by_regions(lines, head), key=_unowned)
+    return None
+
+
+def _with_renames_left_out(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """Where ``head`` has gained a line as it was before a rename, the renamed line is the renamer's."""
+    gained = Counter(map(line_matching.fingerprint, head)) - Counter(map(line_matching.fingerprint, _head_of(lines)))
+
+    def is_separate(_: Line, touch_up: TouchUp) -> bool:
+        for step in touch_up.with_earlier():
+            replaced = set(map(line_matching.fingerprint, step.before)) - set(
+                map(line_matching.fingerprint, step.after)
+            )
+            if step.renames() and not replaced.isdisjoint(gained):
+                return True
+        return False
+
+    return line_renames.separated(lines, is_separate)
 
 
 def _groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.base.interruptions import interruptible
-from synapse_git.changes.commit import committing
+from synapse_git.changes.commit import adjustments, committing
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.dividing import unchecked
 from synapse_git.changes.plumbing import index
@@ -94,7 +94,7 @@ class Split:
         if request.agent:
             self.work.take_corrections(by(request.writer))
         self._check_movable(commit)
-        notes = [*self._unchecked_note()]
+        notes = [*self._notes_on_division()]
         if corrected := sorted(map(repo_paths.show, self.work.corrected_paths)):
             notes.append(f"the user's corrections of your lines in {texts.few(corrected, _MOST_NAMED)} have moved too")
         paths = [file.path for file in self.work.files()]
@@ -126,9 +126,10 @@ class Split:
         if request.start and (obstacles := [*start_point.obstacles(work, request.writer, commit, request.start)]):
             raise NotMovable(obstacles, "Split without --from, then commit and rebase in the new worktree")
 
-    def _unchecked_note(self) -> Iterator[str]:
-        """Name the files without a check of names, in the part that moves or the one that stays."""
+    def _notes_on_division(self) -> Iterator[str]:
+        """Say how the part that moves was adjusted, and in which files either part had no check of names."""
         moved = commit_plan.plan(self.work, commit_plan.Request([self.request.writer]))
+        yield from adjustments.notes(moved.parts, by(self.request.writer), "the worktree")
         staying = undo_plan.plan(self.work, undo_request.Request(self.request.writer))
         if paths := {*unchecked.paths(moved.cuts), *unchecked.paths(staying.cuts)}:
             yield unchecked.note(sorted(paths))

@@ -137,7 +137,6 @@ def test_each_can_append_an_object_to_json(box):
 @pytest.mark.parametrize(
     ("name", "files"),
     [
-        ("re", {"a.py": "A+import re|x = 1|y = 2|B+z = re.I"}),
         ("limit", {"a.py": "A-def f():|A+def f(limit):|    x = 1|B+    print(limit)"}),
         ("gross", {"a.py": "x = 1|A+def gross(): ...", "b.py": "B+from a import gross|y = 1"}),
         ("gross", {"a.py": "class Cart:|    x = 1|A+    def gross(self): ...", "b.py": "y = 1|B+cart.gross()"}),
@@ -190,9 +189,7 @@ def test_each_can_append_an_object_to_json(box):
         ),
         ("b.css", {"b.css": "A+a {}", "b.js": "B+import './b.css';|let y;"}),
         ("gross", {"a.rs": "impl A {|A+fn gross() {}|}", "b.rs": "fn y() {|B+assert!(a.gross());|}"}),
-        ("fs", {"a.js": "A+import fs from 'fs';|let x;|let y;|B+fs.sync();"}),
         ("gross", {"a.go": "package a|A+func gross() {}", "b.go": "package a|B+var y = gross()"}),
-        ("fmt", {"a.go": 'package a|A+import "fmt"|var x = 1|B+var y = fmt.Sprint(x)'}),
         ("gross", {"a.rs": "fn x() {}|A+pub fn gross() {}", "b.rs": "B+use crate::a::gross;|fn y() {}"}),
         ("gross", {"A.java": "class A {|A+  int gross() {}|}", "B.java": "class B {|B+  int y = new A().gross();|}"}),
     ],
@@ -243,7 +240,7 @@ def test_a_row_stays_with_its_table(box):
 
 
 def test_force_overrides_a_name_but_no_syntax_error(box):
-    repo = written(box, {"a.py": "A+import re|x = 1|y = 2|B+z = re.I", "b.toml": TIED["duplicate.toml"]})
+    repo = written(box, {"a.py": "A+re = 0|x = 1|y = 2|B+z = re.I", "b.toml": TIED["duplicate.toml"]})
     assert box.synapse("commit", "-m", "x", "--of", "bob", "--force").code == 1
     repo.synapse("commit", "-m", "x", "--of", "bob", "--force", "--", "a.py")
     assert repo.git("show", "HEAD:a.py") == "x = 1\ny = 2\nz = re.I\n"

@@ -13,7 +13,7 @@ from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import Step
 from synapse_git.changes.undo.request import Left, Request
 from synapse_git.changes.work.checkout_work import FileWork, Work, names_of
-from synapse_git.history.lines import line_matching
+from synapse_git.history.lines import import_owners, line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import YOU, Writers
@@ -31,6 +31,8 @@ def lost(work: Work, request: Request, draft: Draft) -> Iterator[Left]:
         lines = file.owned.lines
         if lines and draft.steps[path].is_committed and file.renamed_from:
             lines = file.against(file.renamed_from).lines  # a rename does not make committed lines the mover's
+        if lines and (target := draft.steps[path].target):
+            lines = list(import_owners.by_way_of(lines, line_matching.split(target.content or b"")))
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
             if line.text.rstrip() in taken_along.get(path, ()):
@@ -71,7 +73,8 @@ def persons_at_stake(work: Work, request: Request, steps: Sequence[Step]) -> lis
             if loses_all_changes and _may_be_persons(file.owned.owners):
                 paths.append(step.path)
             continue
-        for line in file.owned.lines:
+        content = step.target.content if step.target else None
+        for line in import_owners.by_way_of(file.owned.lines, line_matching.split(content or b"")):
             if line.removed_by or not is_significant(line.text):
                 continue
             goes_back = line.touch_up and not step.deletes and any(map(request.selects, line.touch_up.by))

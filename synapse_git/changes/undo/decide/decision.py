@@ -5,18 +5,20 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import cache
 from typing import NamedTuple
 
 from synapse_git.changes.dividing.cuts import Cut, Paths
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.turns.file_versions import MISSING
 from synapse_git.changes.undo.choose.choice import Choice
+from synapse_git.changes.undo.choose.turn_choice import LATER
 from synapse_git.changes.undo.decide import by_merge, conflicts
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.parts import Earlier, FilePart
 from synapse_git.changes.undo.model.steps import Span, Step
 from synapse_git.changes.undo.request import Left
-from synapse_git.changes.work import separation
+from synapse_git.changes.work import separation, shared_imports
 from synapse_git.changes.work.checkout_work import Blob, Work
 from synapse_git.changes.work.separation import Remainder, Strip
 from synapse_git.history.lines import line_matching, line_owners
@@ -62,7 +64,7 @@ def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
             lines, shared = by_merge.lines_of(part, merged, choice.writers), None
         if part.is_created and _leaves_a_fragment(work, choice, part, lines):
             return Decision(part, conflicts=[conflicts.in_new_file(choice, part)])
-        return _take_out(work, part, lines, choice.strip)._replace(shared=shared)
+        return _take_out_but_imports(work, part, lines, choice.strip)._replace(shared=shared)
     if merged and (merged.mode or part.now.mode):
         # One side has changed only the file's name or mode, so no lines have to be divided.
         return Decision(part, _step(work, part, merged, None, None, raw=True))
@@ -102,6 +104,19 @@ def _go_back(work: Work, part: FilePart, earlier: Earlier, strip: Strip) -> Deci
     if part.lines is not None:  # other files may need its names
         cut = replace(_cut(part, step, hunks.remainder(part.lines, strip), strip), is_earlier=True)
     return Decision(part, step, cut, earlier.span)
+
+
+def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], strip: Strip) -> Decision:
+    """An import stays if other changes need it, or if it has gone along with another writer's commit."""
+    head = part.in_head.content if part.in_head else None
+    if head and not (part.may_be_committed or part.recorded):
+        lines = shared_imports.keep_committed(lines, strip, head, frozenset({LATER}))
+    shared = shared_imports.share(part.path, lines, strip, cache(work.other_files))
+    decision = _take_out(work, part, shared.lines, strip)
+    if decision.step:
+        return decision._replace(step=decision.step._replace(kept_imports=tuple(shared.taken)))
+    # If nothing but a needed import is to be undone, the check says who needs it.
+    return _take_out(work, part, lines, strip) if shared.taken else decision
 
 
 def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: Strip) -> Decision:

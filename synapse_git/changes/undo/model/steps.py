@@ -27,6 +27,7 @@ class Step(NamedTuple):
     ``moves_to``: the path whose step takes over the content that this file has now.
     ``places``: where a divided text changes. ``is_part``: only some of its hunks are undone.
     ``is_committed``: HEAD may have some of what is undone.
+    ``kept_imports``: the names whose imports stay, since other changes need them.
     """
 
     path: str
@@ -39,6 +40,7 @@ class Step(NamedTuple):
     places: tuple[Place, ...] = ()
     is_part: bool = False
     is_committed: bool = False
+    kept_imports: tuple[str, ...] = ()
 
     @property
     def deletes(self) -> bool:

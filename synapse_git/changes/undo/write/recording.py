@@ -19,7 +19,7 @@ from synapse_git.changes.undo.request import (
     Request,
 )
 from synapse_git.changes.work.checkout_work import FileWork, Work
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
 from synapse_git.history.recording import relabel
@@ -89,6 +89,7 @@ def with_exact_owners(work: Work, step: Step, file: FileWork | None, request: Re
         strip = stripper(request, inherited=True)
         chosen = hunks.only_differing(texts, lines, strip)
         _, lines = hunks.without(Paths(step.path, step.path, step.path), chosen, strip)
+    lines = list(import_owners.by_way_of(lines, texts))  # each name that stays keeps its writer
     at_places = file_versions.hunks_at(step.places, line_owners.current(lines), texts)
     written = line_owners.write(lines, cause.writer, texts, exact=True, hunks=at_places)
     known, result = set(lines), []

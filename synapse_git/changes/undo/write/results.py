@@ -50,7 +50,15 @@ def _done(plan: Plan, step: Step, result: Result, copy: Copy, writers: Sequence[
     path, is_committed = step.path, step.is_committed and result != "clean"
     moved_to = step.moves_to if result == "deleted" and step.moves_to != path else ""
     return Done(
-        path, result, is_kept(copy), writers, path in plan.guessed, path in plan.with_markers, is_committed, moved_to
+        path,
+        result,
+        is_kept(copy),
+        writers,
+        path in plan.guessed,
+        path in plan.with_markers,
+        is_committed,
+        moved_to,
+        step.kept_imports,
     )
 
 

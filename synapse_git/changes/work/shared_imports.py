@@ -1,0 +1,199 @@
+"""Divide imports by name. An agent's new import also belongs to whoever needs it: alone, they would have written it.
+
+This only proposes line owners, and `divide` judges the result like any other. Pure.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from functools import lru_cache
+from typing import NamedTuple
+
+from synapse_git.changes.work import import_origins, separation
+from synapse_git.changes.work.other_files import OtherFiles
+from synapse_git.changes.work.separation import Strip
+from synapse_git.history.lines import import_owners, import_statements, line_owners
+from synapse_git.history.lines.import_owners import ChangedImport, FirstChanges
+from synapse_git.history.lines.import_statements import Imported, words
+from synapse_git.history.lines.line_matching import indentation
+from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.writers import NOBODY, YOU, Writers
+from synapse_git.languages import parsers
+from synapse_git.languages.source import Mention, Role
+
+
+class Shared(NamedTuple):
+    """``taken``: the names that the result imports although their writers are left out, each with those."""
+
+    lines: Sequence[Line]
+    taken: Mapping[str, Writers]
+
+
+def share(path: str, lines: Sequence[Line], staying: Strip, files: OtherFiles) -> Shared:
+    """Give the staying writers their own names of each import, and those that their lines need.
+
+    ``staying``: gives those of a change's owners whose changes are in the result.
+    """
+    statements = list(import_owners.find(lines).values())
+    if not statements:
+        return Shared(lines, {})
+    division = _Division(path, staying, files)
+    own = division.reordered(lines, {})
+    needed = division.needed(own)
+    if not needed:
+        return Shared(own, {})
+    result = division.reordered(own, needed)
+    if result is own:
+        return Shared(own, {})
+    taken = {}
+    for changed in statements:
+        for entry in needed.get(changed.statement.row, ()):
+            taken[entry.alias.decode(errors="replace")] = changed.changes.get(entry, NOBODY)
+    return Shared(_with_blank_lines(result, staying), taken)
+
+
+def keep_committed(lines: Sequence[Line], staying: Strip, head: bytes, keepers: Writers) -> Sequence[Line]:
+    """Give ``keepers`` the names that ``head`` has got since the version on which ``lines`` were replayed."""
+    statements = import_statements.read([head])
+
+    def choose(changed: ChangedImport) -> FirstChanges | None:
+        committed = changed.counterpart(statements)
+        if committed is None:
+            return None
+        owners = {entry: changed.changes[entry] for entry in committed.entries if entry in _added(changed)}
+        if all(map(staying, owners.values())):
+            return None
+        return FirstChanges({entry: staying(writers) or keepers for entry, writers in owners.items()}, committed)
+
+    return import_owners.reordered(lines, choose)
+
+
+_Needed = Mapping[int, Mapping[Imported, Writers]]
+"""By the row of a statement, who needs each of its entries."""
+
+
+class _Division:
+    """One division of the file ``path``."""
+
+    def __init__(self, path: str, staying: Strip, files: OtherFiles) -> None:
+        self._path = path
+        self._staying = staying
+        self._files = files
+
+    def reordered(self, lines: Sequence[Line], needed: _Needed) -> Sequence[Line]:
+        """Put the staying writers' names first, and the ``needed`` ones."""
+
+        def choose(changed: ChangedImport) -> FirstChanges | None:
+            own = {entry: writers for entry, writers in changed.changes.items() if self._staying(writers)}
+            if changed.statement.row in needed:
+                return FirstChanges({**own, **needed[changed.statement.row]})
+            if needed or not self._shares_lines(changed):
+                return None
+            # A name on another's new statement needs its module just as that writer's names do.
+            if not changed.in_head and any(self._lacks_origin(changed, entry) for entry in own):
+                return None
+            return FirstChanges(own)
+
+        return import_owners.reordered(lines, choose)
+
+    def needed(self, lines: Sequence[Line]) -> _Needed:
+        """Find the left-out entries that the staying lines use, and that may go along."""
+        result = [line for line in lines if not (self._is_left_out(line) or self._staying(line.removed_by))]
+        own_text = b" ".join(line.text for line in result if line.added_by)
+        offers = self._offers(lines, words(own_text))
+        if not offers or not parsers.family(self._path):
+            return {}
+        content = separation.join([line.text for line in result])
+        unbound = _unbound_rows(self._path, content, frozenset(offers))
+        needed = defaultdict[int, dict[Imported, Writers]](dict)
+        for alias, candidates in offers.items():
+            # `import os.path` is needed where it is spelled, even if something else binds `os`.
+            spelled = [offer for offer in candidates if _is_submodule(offer[1]) and offer[1].path in own_text]
+            for changed, entry in spelled or candidates[:1]:
+                if spelled:
+                    uses = [line for line in result if entry.path in line.text]
+                else:
+                    uses = [result[row] for row in unbound[alias] if row < len(result)]
+                users = next((self._staying(line.added_by) for line in uses if line.added_by), NOBODY)
+                if users and not self._lacks_origin(changed, entry):
+                    needed[changed.statement.row][entry] = users
+        return needed
+
+    def _offers(self, lines: Sequence[Line], used: set[bytes]) -> dict[bytes, list[tuple[ChangedImport, Imported]]]:
+        """By alias, the entries of left-out agents that are among the ``used`` words. The outermost comes first."""
+        offers = defaultdict[bytes, list[tuple[ChangedImport, Imported]]](list)
+        for changed in sorted(import_owners.find(lines).values(), key=lambda one: indentation(one.statement.text)):
+            for entry in _added(changed):
+                writers = changed.changes[entry]
+                is_offered = entry.alias in used and _are_agents(writers) and not self._staying(writers)
+                if is_offered and not self._has_left_out_condition(lines, changed):
+                    offers[entry.alias].append((changed, entry))
+        return offers
+
+    def _shares_lines(self, changed: ChangedImport) -> bool:
+        """Are both sides in the statement, other than by adding lines to a committed list?"""
+        lines = list(changed.lines.values())
+        owners = line_owners.owners(lines).union(*changed.changes.values())
+        is_entangled = bool(lines[0].added_by) or any(line.removed_by for line in lines)
+        return is_entangled and self._staying(owners) != owners
+
+    def _lacks_origin(self, changed: ChangedImport, entry: Imported) -> bool:
+        importers = line_owners.owners(changed.lines.values())
+        return import_origins.is_left_out(self._path, entry, importers, self._staying, self._files())
+
+    def _has_left_out_condition(self, lines: Sequence[Line], changed: ChangedImport) -> bool:
+        """Is the statement in a block that is left out, such as a ``try``, or below such an attribute of Rust?"""
+        above = [line for line in lines[: min(changed.lines)] if line.text.strip() and not line.removed_by]
+        if above and above[-1].text.lstrip().startswith(b"#["):
+            return self._is_left_out(above[-1])
+        depth = len(indentation(changed.statement.text))
+        opener = next((line for line in reversed(above) if len(indentation(line.text)) < depth), None)
+        return opener is not None and self._is_left_out(opener)
+
+    def _is_left_out(self, line: Line) -> bool:
+        return bool(line.added_by) and not self._staying(line.added_by)
+
+
+def _added(changed: ChangedImport) -> list[Imported]:
+    return [entry for entry in changed.changes if entry not in changed.in_head]
+
+
+def _are_agents(writers: Writers) -> bool:
+    return not any(YOU in writer.candidates or writer.how == "git" for writer in writers)
+
+
+def _is_submodule(entry: Imported) -> bool:
+    return entry.path.startswith(entry.alias + b".") and b" " not in entry.path
+
+
+@lru_cache(maxsize=4)  # one command plans the same file several times
+def _unbound_rows(path: str, content: bytes, aliases: Collection[bytes]) -> dict[bytes, list[int]]:
+    """The rows in which each of these names is used without a definition in the file."""
+    by_name: dict[str, list[Mention]] = {alias.decode(errors="replace"): [] for alias in aliases}
+    for mention in parsers.source(path, content).mentions(by_name):
+        by_name.get(mention.name, []).append(mention)
+    # In Java, the call of a statically imported method looks like that of a member.
+    roles = (Role.USES, Role.REACHES) if parsers.family(path) == "Java" else (Role.USES,)
+    rows = {}
+    for alias in aliases:
+        mentions = by_name[alias.decode(errors="replace")]
+        rows[alias] = sorted(use.row for use in mentions if use.role in roles and not use.bindings(mentions))
+    return rows
+
+
+def _with_blank_lines(lines: Sequence[Line], staying: Strip) -> Sequence[Line]:
+    """The first imports of a file come with the blank lines below them."""
+    statements = import_statements.read(line_owners.current(lines))
+    at_top = [statement for statement in statements if not indentation(statement.text)]
+    present = [index for index, line in enumerate(lines) if not line.removed_by]
+    if not at_top or import_statements.read([line.text for line in lines if not line.added_by]):
+        return lines
+    end = present[at_top[-1].rows[-1]] + 1
+    users = next(filter(None, (staying(line.added_by) for line in reversed(lines[:end]))), NOBODY)
+    result = list(lines)
+    for index, line in enumerate(lines[end:], end):
+        if not users or line.text.strip() or not line.added_by or not _are_agents(line.added_by):
+            break
+        result[index] = line._replace(added_by=users)
+    return result

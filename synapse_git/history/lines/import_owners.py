@@ -1,0 +1,253 @@
+"""Who added or removed each name of an import statement. Pure.
+
+Line owners keep the versions of a line that several writers have changed, and those tell who brought which name.
+The order of such changes does not matter. So to divide them, `reordered` rewrites the statement's history as if some
+had been made first. All that works on lines can then commit those, or undo the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.history.lines import import_statements, line_matching, line_owners
+from synapse_git.history.lines.import_statements import Imported, Statement, words
+from synapse_git.history.lines.line_order import overlap
+from synapse_git.history.lines.line_owners import Line, is_changed
+from synapse_git.history.lines.writers import NOBODY, Writers
+
+
+class ChangedImport(NamedTuple):
+    """A statement of the file that differs from HEAD's.
+
+    ``lines``: those of all its versions, by index. ``in_head``: the entries that HEAD has.
+    ``earlier``: its versions that are on record as whole statements, oldest first.
+    ``changes``: who added each entry that HEAD lacks, and who removed each that only HEAD has.
+    """
+
+    statement: Statement
+    lines: Mapping[int, Line]
+    in_head: frozenset[Imported]
+    earlier: Sequence[Statement]
+    changes: Mapping[Imported, Writers]
+
+    def counterpart(self, statements: Iterable[Statement]) -> Statement | None:
+        """Find it among the statements of another version of the file."""
+        known = self.in_head.union(self.statement.entries)
+        alike = [other for other in statements if not known.isdisjoint(other.entries)]
+        return min(alike, key=lambda other: abs(other.row - self.statement.row), default=None)
+
+
+class FirstChanges(NamedTuple):
+    """The changes of a statement that come first, each with its owners. Those without owners are in HEAD.
+
+    ``result``: the statement with just these, if its text is known.
+    """
+
+    owners: Mapping[Imported, Writers]
+    result: Statement | None = None
+
+
+class _Located(NamedTuple):
+    """A statement with the indexes of its lines."""
+
+    statement: Statement
+    indexes: Sequence[int]
+
+
+def find(lines: Sequence[Line]) -> dict[int, ChangedImport]:
+    """Find the changed statements, by row. One in which a writer has changed more than names of another is left out."""
+    changed = []
+    for present in _read(lines, lambda line: not line.removed_by):
+        if any(map(is_changed, lines[present.indexes[0] : present.indexes[-1] + 1])):
+            changed.append(present)
+    if not changed:
+        return {}
+    earlier = _read(lines, lambda line: not line.added_by)
+    earlier += _read(lines, lambda line: bool(line.added_by and line.removed_by))
+    versions = [_earlier_versions(lines, present, earlier) for present in changed]
+    found = {}
+    for present, own in zip(changed, versions, strict=True):
+        is_split = any(version in others for version in own for others in versions if others is not own)
+        if not is_split and (statement := _with_owners(lines, present, own)):
+            found[present.statement.row] = statement
+    return found
+
+
+def built_on(lines: Sequence[Line]) -> set[int]:
+    """The indexes of the uncommitted lines that another writer has replaced only to change its own names."""
+    replaced = {index for index, line in enumerate(lines) if line.added_by and line.removed_by}
+    if not replaced:
+        return set()
+    return replaced.intersection(index for changed in find(lines).values() for index in changed.lines)
+
+
+def reordered(lines: Sequence[Line], choose: Callable[[ChangedImport], FirstChanges | None]) -> Sequence[Line]:
+    """The same file, as if the chosen changes of each statement had been made first. ``lines`` if there are none."""
+    found = find(lines)
+    for row in list(found):
+        first = choose(found[row]) if row in found else None
+        history = _history(found[row], first) if first and first.owners else None
+        if history and (result := _replaced(lines, found[row], history)):
+            lines, found = result, find(result)
+    return lines
+
+
+def by_way_of(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: bool = False) -> Sequence[Line]:
+    """Reorder the changes so that each statement has once been as in ``texts``. ``is_head``: that is HEAD's now."""
+    statements = import_statements.read(texts)
+
+    def choose(changed: ChangedImport) -> FirstChanges | None:
+        target = changed.counterpart(statements)
+        if target is None or (target.text == changed.statement.text and not is_head):
+            return None
+        made = changed.in_head.symmetric_difference(target.entries)
+        if not made <= changed.changes.keys():
+            return None
+        owners = {entry: writers for entry, writers in changed.changes.items() if entry in made}
+        return FirstChanges(dict.fromkeys(owners, NOBODY) if is_head else owners, target)
+
+    return reordered(lines, choose) if statements else lines
+
+
+# ---- reading the owners ----
+
+
+def _read(lines: Sequence[Line], is_included: Callable[[Line], bool]) -> list[_Located]:
+    indexes = [index for index, line in enumerate(lines) if is_included(line)]
+    texts = line_matching.with_ends([lines[index].text for index in indexes])
+    return [_Located(found, indexes[found.row : found.rows.stop]) for found in import_statements.read(texts)]
+
+
+def _earlier_versions(lines: Sequence[Line], present: _Located, candidates: Sequence[_Located]) -> list[_Located]:
+    """Those that share a line with the statement, or an entry and a run of changed lines."""
+    versions = []
+    for other in candidates:
+        if not set(other.indexes).isdisjoint(present.indexes):
+            versions.append(other)
+        elif not other.statement.entries.keys().isdisjoint(present.statement.entries):
+            both = [*other.indexes, *present.indexes]
+            if all(map(is_changed, lines[min(both) : max(both) + 1])):
+                versions.append(other)
+    return versions
+
+
+def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Located]) -> ChangedImport | None:
+    indexes = set(range(present.indexes[0], present.indexes[-1] + 1))
+    in_head: set[Imported] = set()
+    for version in earlier:
+        indexes.update(version.indexes)
+        if not lines[version.indexes[0]].added_by:
+            in_head.update(version.statement.entries)
+    own = {index: lines[index] for index in sorted(indexes)}
+    renames = _renames(own.values())
+    if b"".join(line_owners.current(own.values())) != present.statement.text or _loses_words(list(own.values())):
+        return None
+    if not {old for old, _ in renames} <= {entry.alias for entry in in_head}:
+        return None  # an uncommitted name was renamed, and so has two writers
+    renamers = {name: writers for swap, writers in renames.items() for name in swap}
+    changes = {}
+    for entry in sorted(in_head.symmetric_difference(present.statement.entries)):
+        holders = _lines_with(entry, own, [*earlier, present])
+        writers = holders[-1].removed_by if entry in in_head else holders[0].added_by
+        changes[entry] = renamers.get(entry.alias, writers)
+    if not all(changes.values()):
+        return None  # the module has changed, and not the line of the entry
+    return ChangedImport(present.statement, own, frozenset(in_head), [old.statement for old in earlier], changes)
+
+
+def _renames(lines: Iterable[Line]) -> dict[tuple[bytes, bytes], Writers]:
+    """Who has made each uncommitted rename in another writer's line."""
+    renames: dict[tuple[bytes, bytes], Writers] = {}
+    for _, touch_up in line_owners.touch_ups(lines):
+        if not touch_up.committed:
+            renames.update(dict.fromkeys(touch_up.renames(), touch_up.by))
+    return renames
+
+
+def _lines_with(entry: Imported, lines: Mapping[int, Line], versions: Sequence[_Located]) -> list[Line]:
+    """The lines that have the entry, oldest first."""
+    # A replaced line from the middle of a statement is in none of the versions.
+    indexes = {index for index, line in lines.items() if entry.alias in words(line.text)}
+    indexes.difference_update(*(version.indexes for version in versions))
+    for statement, own in versions:
+        if entry in statement.entries:
+            indexes.add(own[statement.row_of(entry) - statement.row])
+    holders = [lines[index] for index in sorted(indexes)]
+    return sorted(holders, key=lambda line: (bool(line.added_by), not line.removed_by))
+
+
+def _loses_words(lines: Sequence[Line]) -> bool:
+    """Has one writer removed an uncommitted word of another? That is a rewrite."""
+    replaced = [line for line in lines if line.added_by and line.removed_by]
+    remaining = words(b" ".join(line.text for line in lines if line not in replaced))
+    for word in words(b" ".join(line.text for line in replaced)) - remaining:
+        holders = [line for line in replaced if word in words(line.text)]
+        if not overlap(holders[0].added_by, holders[-1].removed_by):
+            return True
+    return False
+
+
+# ---- reordering ----
+
+
+def _history(changed: ChangedImport, first: FirstChanges) -> list[Line] | None:
+    """The statement's lines after one write of each writer. None if a version cannot be spelled."""
+    history = line_owners.from_head(line.text for line in changed.lines.values() if not line.added_by)
+    rest = {entry: writers for entry, writers in changed.changes.items() if entry not in first.owners}
+    known = [*filter(None, [first.result]), *changed.earlier]
+    entries = set(changed.in_head)
+    for writers, toggled in (*_by_writer(first.owners), *_by_writer(rest)):
+        entries ^= toggled
+        text = _spelled(changed.statement, entries, known)
+        if text is None:
+            return None
+        history = _written(history, writers, text) if writers else line_owners.from_head(line_matching.split(text))
+    # A comment or a layout may still differ. That is the work of whoever wrote the statement last.
+    present = [line for line in changed.lines.values() if not line.removed_by]
+    last_writers = line_owners.owners(line for line in present if line.text not in line_owners.current(history))
+    return _written(history, last_writers or line_owners.owners(changed.lines.values()), changed.statement.text)
+
+
+def _by_writer(changes: Mapping[Imported, Writers]) -> Iterator[tuple[Writers, set[Imported]]]:
+    for writers in dict.fromkeys(changes.values()):
+        yield writers, {entry for entry in changes if changes[entry] == writers}
+
+
+def _spelled(statement: Statement, entries: set[Imported], known: Sequence[Statement]) -> bytes | None:
+    if not entries:
+        return b""
+    for version in known:
+        if version.entries.keys() == entries:
+            return version.text
+    return import_statements.with_only(statement, entries, known)
+
+
+def _written(history: Sequence[Line], writers: Writers, text: bytes) -> list[Line]:
+    """Unlike `line_owners.write`, this keeps each replaced line, and looks for no moves or touch-ups."""
+    result = list(history)
+    present = [index for index, line in enumerate(history) if not line.removed_by]
+    for start, end, new in reversed(line_matching.hunks(line_owners.current(history), line_matching.split(text))):
+        for index in present[start:end]:
+            result[index] = result[index]._replace(removed_by=writers)
+        at = present[end - 1] + 1 if end else 0
+        result[at:at] = [Line(added, writers) for added in new]
+    return result
+
+
+def _replaced(lines: Sequence[Line], changed: ChangedImport, history: Sequence[Line]) -> list[Line] | None:
+    """Put ``history`` in the place of the statement's lines. None if HEAD's lines would change their order."""
+    start, end = min(changed.lines), max(changed.lines) + 1
+    in_head = [index for index, line in changed.lines.items() if not line.added_by]
+    first_present = next(index for index, line in changed.lines.items() if not line.removed_by)
+    above, below = list(lines[:start]), list[Line]()
+    # A hunk lists all of its removed lines before the added ones, so other statements may stand in between.
+    for index in range(start, end):
+        line = lines[index]
+        if index in changed.lines:
+            continue
+        if not line.added_by and in_head and in_head[0] < index < in_head[-1]:
+            return None
+        border = in_head[0] if in_head and not line.added_by else first_present
+        (above if index < border else below).append(line)
+    return [*above, *history, *below, *lines[end:]]

@@ -1,0 +1,199 @@
+"""Read and edit the import statements of Python, JavaScript, TypeScript, Go, Rust and Java. Pure.
+
+This goes by their spelling, not by a parser: it runs in hooks, and must also read removed lines without their file.
+A statement in any other spelling is not found, and so counts as ordinary lines.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.history.lines import line_matching
+
+# These are compiled at their first use.
+_START = rb"(?m)^(?:\xef\xbb\xbf)?[ \t]*+(?=from |import\b|use |pub\b|(?:const|let|var) +(?:\{|[\w$]+ *= *require))"
+_COMMENT = rb"(?:#|//)[^\r\n]*+|/\*.*?\*/"
+_END = rb"[ \t]*;?[ \t]*(?:%b)?\r?(?:\n|\Z)" % _COMMENT
+_IN_PARENTHESES = rb"\((?:%b|\"[^\"\n]*\"|[\w\s,.\x80-\xff])*+\)" % _COMMENT
+_IN_BRACES = rb"\{(?:%b|[\w$\s,:\x80-\xff])*+\}" % _COMMENT
+_PATH = rb"""['"](?P<module>[^'"\n]+)['"]"""
+_FORMS = {
+    "from": rb"from +(?P<module>[\w.]+) +import *(?P<names>%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES,
+    "java": rb"import +(?P<kind>static +)?(?P<names>[\w$.]+)(?=;)",
+    "python": rb"import +(?P<names>[\w.]+(?: +as +\w+)?(?: *, *[\w.]+(?: +as +\w+)?)*)",
+    "es": rb"import *(?P<kind>type +)?(?P<names>[\w$*, ]*(?:%b)?)\s*from *%b(?: with \{.*\})?" % (_IN_BRACES, _PATH),
+    "require": rb"\w+ +(?P<names>[\w$]+|%b) *=\s*require\(%b\)(?P<kind>\.[\w$.]+)?" % (_IN_BRACES, _PATH),
+    "rust": rb"(?P<kind>pub(?:\([\w ]+\))? +)?use +(?P<names>(?:%b|[\w\s,:*{}])++)(?=;)" % _COMMENT,
+    "go": rb'import *(?P<names>%b|(?:[\w.]+ +)?"[^"\n]+")' % _IN_PARENTHESES,
+}
+_PIECE = rb'(?:"[^"\n]*"|[\w$.:*\x80-\xff]+)'
+_TOKEN = rb"%b|(?P<group>[\w:]*\{)|\}|(?P<name>%b(?: +%b)*)" % (_COMMENT, _PIECE, _PIECE)
+_WORD = rb"[\w$\x80-\xff]+"
+# By convention, the name of a Go package lacks these endings of its path.
+_GO_ENDING = rb'([./]v\d+|[-.]go)"$'
+
+
+class Imported(NamedTuple):
+    """One thing that a statement imports. It is equal in all layouts of that statement.
+
+    ``module``: empty if ``path`` names it. ``path``: the entry, after the groups around it, as in ``std::io::Read``.
+    ``alias``: the name that it gets in the file. ``kind``: a modifier of the statement, such as ``type``.
+    """
+
+    module: bytes
+    path: bytes
+    alias: bytes
+    kind: bytes
+
+
+class Spelling(NamedTuple):
+    """Where the text of a statement has an entry, in bytes. ``group``: the braces around it, with their prefixes."""
+
+    start: int
+    end: int
+    group: bytes
+
+
+class Statement(NamedTuple):
+    """An import that has its lines to itself. ``row``: that of the first, from 0."""
+
+    row: int
+    text: bytes
+    entries: dict[Imported, Spelling]
+
+    @property
+    def rows(self) -> range:
+        return range(self.row, self.row + len(line_matching.split(self.text)))
+
+    def row_of(self, entry: Imported) -> int:
+        return self.row + self.text.count(b"\n", 0, self.entries[entry].start)
+
+    def has_comments_of(self, other: Statement) -> bool:
+        return all(comment in self.text for comment in re.findall(_COMMENT, other.text))
+
+
+def read(texts: Sequence[bytes]) -> list[Statement]:
+    """Find the statements in these lines."""
+    content = b"".join(texts)
+    statements = []
+    row = counted = 0
+    for start in re.finditer(_START, content):
+        for form, pattern in _FORMS.items():
+            match = re.compile(pattern + _END).match(content, start.end())
+            if match and (entries := dict(_entries(form, match, start.start()))):
+                row += content.count(b"\n", counted, start.start())
+                counted = start.start()
+                statements.append(Statement(row, content[start.start() : match.end()], entries))
+                break
+    return statements
+
+
+def extended(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[range, range]]:
+    """The old and the new rows of each statement that has gained names, and lost nothing."""
+    earlier = read(old)
+    for after in read(new) if earlier else ():
+        for before in earlier:
+            if before.entries.keys() < after.entries.keys() and after.has_comments_of(before):
+                yield before.rows, after.rows
+
+
+def words(text: bytes) -> set[bytes]:
+    return set(re.findall(_WORD, text))
+
+
+def _entries(form: str, statement: re.Match[bytes], offset: int) -> Iterator[tuple[Imported, Spelling]]:
+    parts = statement.groupdict(b"")
+    groups: list[bytes] = []
+    for token in re.compile(_TOKEN).finditer(statement.string, *statement.span("names")):
+        if token["group"]:
+            groups.append(token["group"])
+        elif token[0] == b"}":
+            del groups[-1:]
+        elif token["name"]:
+            group = b"".join(groups)
+            path = group + b" ".join(token["name"].split())
+            if form == "rust":
+                path = path.replace(b"{", b"").removesuffix(b"::self")
+            entry = Imported(parts.get("module", b""), path, _alias(form, path), parts.get("kind", b"").strip())
+            yield entry, Spelling(token.start() - offset, token.end() - offset, group)
+
+
+def _alias(form: str, path: bytes) -> bytes:
+    found: list[bytes] = re.findall(_WORD, re.sub(_GO_ENDING, b"", path))
+    if not found or path.endswith(b"*"):
+        return b"*"
+    is_renamed = b" " in path
+    if (form == "python" and not is_renamed) or (form == "go" and is_renamed):
+        return found[0]
+    return found[-1]
+
+
+# ---- editing ----
+
+
+def with_only(statement: Statement, wanted: set[Imported], earlier: Sequence[Statement]) -> bytes | None:
+    """Rewrite ``statement`` in its own layout, so that it has just these entries. None if that fails.
+
+    ``earlier``: its other versions, which supply the entries that it lacks.
+    """
+    edited = [statement]
+    for source in earlier:
+        for entry in source.entries:
+            if edited and entry in wanted and entry not in edited[0].entries:
+                edited = read([_inserted(edited[0], entry, source)])
+    for entry in reversed(statement.entries):
+        if edited and entry not in wanted and (place := edited[0].entries.get(entry)):
+            edited = read([_tidied(_removed(edited[0].text, place.start, place.end))])
+    return edited[0].text if edited and edited[0].entries.keys() == wanted else None
+
+
+def _inserted(statement: Statement, entry: Imported, source: Statement) -> bytes:
+    """Put ``entry`` before the one that follows it in ``source``, or else at the end of its group."""
+    spelling = source.entries[entry]
+    name, text = source.text[spelling.start : spelling.end], statement.text
+    siblings = {other: place for other, place in statement.entries.items() if place.group == spelling.group}
+    if not siblings:
+        return text
+    for other, place in source.entries.items():
+        if other in siblings and place.start > spelling.start:
+            at = siblings[other].start
+            return text[:at] + name + _separator(text, siblings[other]) + text[at:]
+    last = max(siblings.values())
+    return text[: last.end] + _separator(text, last) + name + text[last.end :]
+
+
+def _separator(text: bytes, sibling: Spelling) -> bytes:
+    line_break = re.search(rb"\r?\n[ \t]*\Z", text[: sibling.start])
+    if not line_break:
+        return b", "
+    is_go = text[: sibling.end].endswith(b'"')
+    return line_break[0] if is_go else b"," + line_break[0]
+
+
+def _removed(text: bytes, start: int, end: int) -> bytes:
+    """Take the entry at these bytes out, with one comma."""
+    before, after = text[:start], text[end:]
+    opening, closing = re.search(rb"[\w:]*\{\s*\Z", before), re.match(rb",?\s*\}", after)
+    if opening and closing:  # no empty braces stay
+        return _removed(text, opening.start(), end + closing.end())
+    line_break = re.search(rb"\r?\n[ \t]*\Z", before)
+    rest_of_line = re.match(rb"(,?)[ \t]*(?:%b|\\)?(?=\r?\n)" % _COMMENT, after)
+    if line_break and rest_of_line:
+        above = before[: line_break.start()]
+        if not rest_of_line[1]:  # the list has no trailing comma
+            above = above.rstrip(b", \\")
+        return above + after[rest_of_line.end() :]
+    if comma := re.search(rb", *\Z", before):
+        return before[: comma.start()] + after
+    if comma := re.match(rb" *, *", after):
+        return before + after[comma.end() :]
+    return before.rstrip().removesuffix(b",") + after
+
+
+def _tidied(text: bytes) -> bytes:
+    """Drop what gofmt and rustfmt would: the blank line of an empty group, and braces around one name."""
+    text = re.sub(rb"(\(\r?\n|\n\r?\n)\r?\n", rb"\1", text)
+    text = re.sub(rb"\n\r?\n\)", b"\n)", text)
+    return re.sub(rb"::\{([\w:]+)\}", rb"::\1", text.replace(b"::{self}", b""))

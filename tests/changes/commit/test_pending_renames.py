@@ -1,0 +1,79 @@
+"""ben renames something, also in ana's uncommitted lines. Neither commit may have half of that."""
+
+import pytest
+
+from tests.changes.dividing.test_ties import plan
+from tests.changes.recorded import Recorded
+
+pytestmark = pytest.mark.quick
+
+HEAD = {
+    "rules.py": "def apply(value):\n    return value\n\n\ndef other(rule):\n    return rule\n",
+    "main.py": "from rules import apply\n\nONE = apply(1)\n\nLAST = 0\n",
+}
+ANAS = {
+    "main.py": "from rules import apply, other\n\nONE = apply(1) + 1\n\nLAST = 0\nTWO=other(apply(2))\n",
+    "new.py": "import rules\n\nrules.apply(3)\n",
+}
+
+
+@pytest.fixture
+def repo(box):
+    repo = Recorded(box, HEAD)
+    for path, text in ANAS.items():
+        repo.write("ana", path, text)
+    repo.run("ben", "perl -pi -e s/apply/rule/ *.py")
+    return repo
+
+
+def commit(repo, writer, *paths):
+    """Commit, and return HEAD's files."""
+    repo.synapse("commit", "-m", "x", "--of", writer, "--", *paths)
+    repo.record("you")
+    return {path: repo.git("show", f"HEAD:{path}") for path in repo.git("ls-files", "*.py").split()}
+
+
+def renamed(files):
+    return {path: text.replace("apply", "rule") for path, text in files.items()}
+
+
+def test_the_writer_commits_what_it_wrote_and_the_rename_stays_the_renamers(repo):
+    assert commit(repo, "ana") == HEAD | ANAS
+    assert commit(repo, "ben") == renamed(HEAD | ANAS)
+
+
+def test_the_rename_is_left_out_below_a_later_formatting_and_can_still_be_undone(repo):
+    repo.edit("ben", "main.py", "TWO=", "TWO = ")
+    assert commit(repo, "ana") == HEAD | ANAS
+    assert (repo.undo("ben").left, repo.status()) == ([], [])
+
+
+def test_a_committed_rename_goes_along_although_its_writer_has_more_to_commit(repo):
+    repo.write("ben", "notes.txt", "apply is called rule now\n")
+    commit(repo, "ben", "rules.py")
+    assert [part.blob.content for part in plan(repo, "ana").parts][-1] == renamed(ANAS)["new.py"].encode()
+    assert commit(repo, "ben", "main.py") == renamed(HEAD)
+    assert commit(repo, "ana") == renamed(HEAD | ANAS)
+
+
+def test_a_line_that_was_built_on_the_new_name_waits(repo):
+    repo.edit("ana", "rules.py", "return rule\n", "return rule\n\n\nrule(4)\n")
+    assert [(tie.path, tie.reason) for tie in plan(repo, "ana").ties] == [("rules.py", "name")]
+    assert commit(repo, "ben") == renamed(HEAD)
+    assert plan(repo, "ana").ties == []
+
+
+def test_a_rename_within_the_writers_own_code_goes_in_whole(box):
+    repo = Recorded(box, {"a.py": "x = 1\n"})
+    repo.write("ana", "a.py", "x = 1\ndef old(): ...\nold()\n")
+    repo.run("ben", "perl -pi -e s/old/new/ a.py")
+    repo.write("ana", "b.py", "from a import new\n")
+    assert "with renames or formatting by ben" in repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.status() == []
+
+
+def test_a_new_name_is_noticed_in_a_key_and_without_a_parser(box):
+    repo = Recorded(box, {"a.rb": "def price; end\nprice\n\n", "a.py": "row = {'price': 1}\n\n"})
+    repo.run("ben", "perl -pi -e s/price/cost/ a.*")
+    repo.run("ana", """echo 'puts cost' >>a.rb; echo 'row["cost"]' >>a.py; echo 'cost = 1  # "cost"' >free.py""")
+    assert [tie.place for tie in plan(repo, "ana").ties] == ["a.py:3", "a.rb:4"]
