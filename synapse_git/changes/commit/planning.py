@@ -192,7 +192,7 @@ def _outdated_lines(file: FileWork, cut: Cut, request: Request) -> Sequence[Tie]
     """A line that another writer has rewritten may have been a secret or a bug, so its text is not committed."""
     lines = cut.lines
     existing = {without_end(line.text) for line in lines if line.is_moved or not (line.added_by and line.removed_by)}
-    harmless = {*line_refactorings.replaced(lines), *import_owners.built_on(lines)}
+    harmless = {*line_refactorings.replaced(lines), *import_owners.built_on(lines, with_retractions=True)}
     # The text from before a rename is not among these.
     rewritten = {line.text for line in file.owned.lines or () if line.removed_by}
     for index in cut.result.indexes:

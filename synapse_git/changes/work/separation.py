@@ -89,10 +89,13 @@ def rewritten(block: Sequence[Line]) -> set[Line]:
 # ---- commit ----
 
 
-def to_commit(lines: Sequence[Line], chosen: Chosen) -> Selection:
-    """The chosen writers' changes. A line of theirs that another has only deleted stays out."""
+def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Iterable[int] = ()) -> Selection:
+    """The chosen writers' changes. A line of theirs that another has only deleted stays out.
+
+    ``needed``: the indexes of lines that go in even then.
+    """
     lines = as_committed(lines, chosen)
-    deleted = _only_deleted(lines)
+    deleted = _only_deleted(lines).difference(needed)
     kept = []
     for index, line in enumerate(lines):
         is_added = not line.added_by or any(map(chosen, line.added_by))

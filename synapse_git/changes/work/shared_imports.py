@@ -6,7 +6,7 @@ This only proposes line owners, and `divide` judges the result like any other. P
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -24,33 +24,42 @@ from synapse_git.languages.source import Mention, Role
 
 
 class Shared(NamedTuple):
-    """``taken``: the names that the result imports although their writers are left out, each with those."""
+    """A file with its imports divided.
+
+    ``taken``: the names that the result imports although their writers are left out, each with those.
+    ``restored``: the indexes of lines that the result needs although another writer has removed their names.
+    """
 
     lines: Sequence[Line]
     taken: Mapping[str, Writers]
+    restored: Collection[int] = ()
 
 
-def share(path: str, lines: Sequence[Line], staying: Strip, files: OtherFiles) -> Shared:
+def share(path: str, lines: Sequence[Line], staying: Strip, files: OtherFiles, *, is_undo: bool = False) -> Shared:
     """Give the staying writers their own names of each import, and those that their lines need.
 
     ``staying``: gives those of a change's owners whose changes are in the result.
+    ``is_undo``: the lines are to be stored, so a name that another writer has removed must not be forgotten.
     """
     statements = list(import_owners.find(lines).values())
+    if is_undo:
+        statements = [changed for changed in statements if not changed.retracted]
     if not statements:
         return Shared(lines, {})
-    division = _Division(path, staying, files)
-    own = division.reordered(lines, {})
+    division = _Division(path, lines, statements, staying, files)
+    own = division.reordered({})
     needed = division.needed(own)
-    if not needed:
-        return Shared(own, {})
-    result = division.reordered(own, needed)
-    if result is own:
+    result = division.reordered(needed) if needed else own
+    if result == own:
         return Shared(own, {})
     taken = {}
     for changed in statements:
-        for entry in needed.get(changed.statement.row, ()):
-            taken[entry.alias.decode(errors="replace")] = changed.changes.get(entry, NOBODY)
-    return Shared(_with_blank_lines(result, staying), taken)
+        for entry in needed.get(changed.key, ()):
+            if entry in changed.changes:
+                taken[entry.alias.decode(errors="replace")] = changed.changes[entry]
+    has_retractions = any(changed.retracted for changed in statements)
+    restored = import_owners.built_on(result, with_retractions=True) if has_retractions else set()
+    return Shared(_with_blank_lines(result, staying), taken, restored)
 
 
 def keep_committed(lines: Sequence[Line], staying: Strip, head: bytes, keepers: Writers) -> Sequence[Line]:
@@ -69,44 +78,51 @@ def keep_committed(lines: Sequence[Line], staying: Strip, head: bytes, keepers: 
     return import_owners.reordered(lines, choose)
 
 
-_Needed = Mapping[int, Mapping[Imported, Writers]]
-"""By the row of a statement, who needs each of its entries."""
+_Needed = Mapping[Hashable, Mapping[Imported, Writers]]
+"""By the key of a statement, who needs each of its entries."""
 
 
 class _Division:
     """One division of the file ``path``."""
 
-    def __init__(self, path: str, staying: Strip, files: OtherFiles) -> None:
+    def __init__(
+        self, path: str, lines: Sequence[Line], statements: Sequence[ChangedImport], staying: Strip, files: OtherFiles
+    ) -> None:
+        self._lines = lines
+        self._statements = statements
         self._path = path
         self._staying = staying
         self._files = files
 
-    def reordered(self, lines: Sequence[Line], needed: _Needed) -> Sequence[Line]:
+    def reordered(self, needed: _Needed) -> Sequence[Line]:
         """Put the staying writers' names first, and the ``needed`` ones."""
-
-        def choose(changed: ChangedImport) -> FirstChanges | None:
+        chosen = {}
+        for changed in self._statements:
             own = {entry: writers for entry, writers in changed.changes.items() if self._staying(writers)}
-            if changed.statement.row in needed:
-                return FirstChanges({**own, **needed[changed.statement.row]})
-            if needed or not self._shares_lines(changed):
-                return None
-            # A name on another's new statement needs its module just as that writer's names do.
-            if not changed.in_head and any(self._lacks_origin(changed, entry) for entry in own):
-                return None
-            return FirstChanges(own)
+            if changed.key in needed or self._must_reorder(changed, own):
+                chosen[changed.key] = FirstChanges({**own, **needed.get(changed.key, {})})
+        if not chosen:
+            return self._lines
+        return import_owners.reordered(self._lines, lambda changed: chosen.get(changed.key))
 
-        return import_owners.reordered(lines, choose)
+    def _must_reorder(self, changed: ChangedImport, own: Collection[Imported]) -> bool:
+        if changed.retracted:
+            return True
+        if not own or not self._shares_lines(changed):
+            return False
+        # A name on another's new statement needs its module just as that writer's names do.
+        return bool(changed.in_head) or not any(self._lacks_origin(changed, entry) for entry in own)
 
     def needed(self, lines: Sequence[Line]) -> _Needed:
         """Find the left-out entries that the staying lines use, and that may go along."""
         result = [line for line in lines if not (self._is_left_out(line) or self._staying(line.removed_by))]
         own_text = b" ".join(line.text for line in result if line.added_by)
-        offers = self._offers(lines, words(own_text))
+        offers = self._offers(words(own_text))
         if not offers or not parsers.family(self._path):
             return {}
         content = separation.join([line.text for line in result])
         unbound = _unbound_rows(self._path, content, frozenset(offers))
-        needed = defaultdict[int, dict[Imported, Writers]](dict)
+        needed = defaultdict[Hashable, dict[Imported, Writers]](dict)
         for alias, candidates in offers.items():
             # `import os.path` is needed where it is spelled, even if something else binds `os`.
             spelled = [offer for offer in candidates if _is_submodule(offer[1]) and offer[1].path in own_text]
@@ -116,18 +132,26 @@ class _Division:
                 else:
                     uses = [result[row] for row in unbound[alias] if row < len(result)]
                 users = next((self._staying(line.added_by) for line in uses if line.added_by), NOBODY)
+                if uses and entry in changed.retracted:  # a line of HEAD may need it too, after a move
+                    users = changed.retracted[entry].added_by
                 if users and not self._lacks_origin(changed, entry):
-                    needed[changed.statement.row][entry] = users
+                    needed[changed.key][entry] = users
         return needed
 
-    def _offers(self, lines: Sequence[Line], used: set[bytes]) -> dict[bytes, list[tuple[ChangedImport, Imported]]]:
-        """By alias, the entries of left-out agents that are among the ``used`` words. The outermost comes first."""
+    def _offers(self, used: set[bytes]) -> dict[bytes, list[tuple[ChangedImport, Imported]]]:
+        """By alias, the entries of left-out agents that are among the ``used`` words. The outermost comes first.
+
+        The staying writers' own entries count too, if an agent that is left out has removed them.
+        """
         offers = defaultdict[bytes, list[tuple[ChangedImport, Imported]]](list)
-        for changed in sorted(import_owners.find(lines).values(), key=lambda one: indentation(one.statement.text)):
+        for changed in sorted(self._statements, key=lambda one: indentation(one.statement.text)):
+            for entry, (adders, removers) in changed.retracted.items():
+                if self._staying(adders) and _are_agents(removers) and not self._staying(removers):
+                    offers[entry.alias].append((changed, entry))
             for entry in _added(changed):
                 writers = changed.changes[entry]
                 is_offered = entry.alias in used and _are_agents(writers) and not self._staying(writers)
-                if is_offered and not self._has_left_out_condition(lines, changed):
+                if is_offered and not self._has_left_out_condition(changed):
                     offers[entry.alias].append((changed, entry))
         return offers
 
@@ -142,9 +166,9 @@ class _Division:
         importers = line_owners.owners(changed.lines.values())
         return import_origins.is_left_out(self._path, entry, importers, self._staying, self._files())
 
-    def _has_left_out_condition(self, lines: Sequence[Line], changed: ChangedImport) -> bool:
+    def _has_left_out_condition(self, changed: ChangedImport) -> bool:
         """Is the statement in a block that is left out, such as a ``try``, or below such an attribute of Rust?"""
-        above = [line for line in lines[: min(changed.lines)] if line.text.strip() and not line.removed_by]
+        above = [line for line in self._lines[: min(changed.lines)] if line.text.strip() and not line.removed_by]
         if above and above[-1].text.lstrip().startswith(b"#["):
             return self._is_left_out(above[-1])
         depth = len(indentation(changed.statement.text))

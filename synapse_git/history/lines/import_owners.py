@@ -7,7 +7,7 @@ had been made first. All that works on lines can then commit those, or undo the 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.history.lines import import_statements, line_matching, line_owners
@@ -17,12 +17,18 @@ from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Writers
 
 
+class Retraction(NamedTuple):
+    added_by: Writers
+    removed_by: Writers
+
+
 class ChangedImport(NamedTuple):
-    """A statement of the file that differs from HEAD's.
+    """A statement of the file that differs from HEAD's, or has done so. A deleted one has no text and no entries.
 
     ``lines``: those of all its versions, by index. ``in_head``: the entries that HEAD has.
     ``earlier``: its versions that are on record as whole statements, oldest first.
     ``changes``: who added each entry that HEAD lacks, and who removed each that only HEAD has.
+    ``retracted``: the entries that one writer has added and another has removed again.
     """
 
     statement: Statement
@@ -30,10 +36,16 @@ class ChangedImport(NamedTuple):
     in_head: frozenset[Imported]
     earlier: Sequence[Statement]
     changes: Mapping[Imported, Writers]
+    retracted: Mapping[Imported, Retraction]
+
+    @property
+    def key(self) -> Hashable:
+        """Identifies it in its file, also after other statements were reordered."""
+        return self.statement.row, frozenset(self.statement.entries or self.retracted)
 
     def counterpart(self, statements: Iterable[Statement]) -> Statement | None:
         """Find it among the statements of another version of the file."""
-        known = self.in_head.union(self.statement.entries)
+        known = self.in_head.union(self.statement.entries, self.retracted)
         alike = [other for other in statements if not known.isdisjoint(other.entries)]
         return min(alike, key=lambda other: abs(other.row - self.statement.row), default=None)
 
@@ -41,6 +53,7 @@ class ChangedImport(NamedTuple):
 class FirstChanges(NamedTuple):
     """The changes of a statement that come first, each with its owners. Those without owners are in HEAD.
 
+    A retracted entry is forgotten unless it is among them.
     ``result``: the statement with just these, if its text is known.
     """
 
@@ -55,40 +68,54 @@ class _Located(NamedTuple):
     indexes: Sequence[int]
 
 
-def find(lines: Sequence[Line]) -> dict[int, ChangedImport]:
-    """Find the changed statements, by row. One in which a writer has changed more than names of another is left out."""
+def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
+    """Find the changed statements, by key. One in which a writer has changed more than names of another is left out."""
+    replaced = _read(lines, lambda line: bool(line.added_by and line.removed_by))
     changed = []
     for present in _read(lines, lambda line: not line.removed_by):
-        if any(map(is_changed, lines[present.indexes[0] : present.indexes[-1] + 1])):
+        has_changed = any(map(is_changed, lines[present.indexes[0] : present.indexes[-1] + 1]))
+        if has_changed or _earlier_versions(lines, present, replaced):
             changed.append(present)
-    if not changed:
+    if not changed and not replaced:
         return {}
-    earlier = _read(lines, lambda line: not line.added_by)
-    earlier += _read(lines, lambda line: bool(line.added_by and line.removed_by))
+    earlier = [*_read(lines, lambda line: not line.added_by), *replaced]
     versions = [_earlier_versions(lines, present, earlier) for present in changed]
+    for last in reversed(replaced):
+        if not any(last in own for own in versions):  # it was deleted
+            row = len(line_owners.current(lines[: last.indexes[0]]))
+            changed.append(_Located(Statement(row, b"", {}), ()))
+            versions.append(_earlier_versions(lines, last, earlier))
     found = {}
     for present, own in zip(changed, versions, strict=True):
         is_split = any(version in others for version in own for others in versions if others is not own)
-        if not is_split and (statement := _with_owners(lines, present, own)):
-            found[present.statement.row] = statement
+        statement = None if is_split else _with_owners(lines, present, own)
+        if statement and not _is_rewritten(statement, lines):
+            found[statement.key] = statement
     return found
 
 
-def built_on(lines: Sequence[Line]) -> set[int]:
-    """The indexes of the uncommitted lines that another writer has replaced only to change its own names."""
+def built_on(lines: Sequence[Line], *, with_retractions: bool = False) -> set[int]:
+    """The indexes of the uncommitted lines that another writer has replaced only to change its own names.
+
+    ``with_retractions``: also where it has removed a name of the line's writer.
+    """
     replaced = {index for index, line in enumerate(lines) if line.added_by and line.removed_by}
     if not replaced:
         return set()
-    return replaced.intersection(index for changed in find(lines).values() for index in changed.lines)
+    indexes: set[int] = set()
+    for changed in find(lines).values():
+        if with_retractions or not changed.retracted:
+            indexes.update(changed.lines)
+    return replaced & indexes
 
 
 def reordered(lines: Sequence[Line], choose: Callable[[ChangedImport], FirstChanges | None]) -> Sequence[Line]:
     """The same file, as if the chosen changes of each statement had been made first. ``lines`` if there are none."""
     found = find(lines)
-    for row in list(found):
-        first = choose(found[row]) if row in found else None
-        history = _history(found[row], first) if first and first.owners else None
-        if history and (result := _replaced(lines, found[row], history)):
+    for key in list(found):
+        first = choose(found[key]) if key in found else None
+        history = _history(found[key], first) if first else None
+        if history is not None and (result := _replaced(lines, found[key], history)):
             lines, found = result, find(result)
     return lines
 
@@ -98,16 +125,17 @@ def by_way_of(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: bool = 
     statements = import_statements.read(texts)
 
     def choose(changed: ChangedImport) -> FirstChanges | None:
-        target = changed.counterpart(statements)
-        if target is None or (target.text == changed.statement.text and not is_head):
+        target = changed.counterpart(statements) or Statement(0, b"", {})
+        if target.text == changed.statement.text and not is_head:
             return None
         made = changed.in_head.symmetric_difference(target.entries)
-        if not made <= changed.changes.keys():
+        known = {entry: retraction.added_by for entry, retraction in changed.retracted.items()} | dict(changed.changes)
+        if not made or not made <= known.keys():
             return None
-        owners = {entry: writers for entry, writers in changed.changes.items() if entry in made}
+        owners = {entry: writers for entry, writers in known.items() if entry in made}
         return FirstChanges(dict.fromkeys(owners, NOBODY) if is_head else owners, target)
 
-    return reordered(lines, choose) if statements else lines
+    return reordered(lines, choose)
 
 
 # ---- reading the owners ----
@@ -127,13 +155,15 @@ def _earlier_versions(lines: Sequence[Line], present: _Located, candidates: Sequ
             versions.append(other)
         elif not other.statement.entries.keys().isdisjoint(present.statement.entries):
             both = [*other.indexes, *present.indexes]
-            if all(map(is_changed, lines[min(both) : max(both) + 1])):
+            if all(
+                is_changed(lines[index]) for index in range(min(both), max(both) + 1) if index not in present.indexes
+            ):
                 versions.append(other)
     return versions
 
 
 def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Located]) -> ChangedImport | None:
-    indexes = set(range(present.indexes[0], present.indexes[-1] + 1))
+    indexes = set(range(present.indexes[0], present.indexes[-1] + 1) if present.indexes else ())
     in_head: set[Imported] = set()
     for version in earlier:
         indexes.update(version.indexes)
@@ -141,7 +171,10 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
             in_head.update(version.statement.entries)
     own = {index: lines[index] for index in sorted(indexes)}
     renames = _renames(own.values())
-    if b"".join(line_owners.current(own.values())) != present.statement.text or _loses_words(list(own.values())):
+    if b"".join(line_owners.current(own.values())) != present.statement.text:
+        return None
+    retracted = _retracted(own, in_head, [*earlier, present])
+    if present.indexes and _lost_words(list(own.values())) - words(b" ".join(entry.path for entry in retracted)):
         return None
     if not {old for old, _ in renames} <= {entry.alias for entry in in_head}:
         return None  # an uncommitted name was renamed, and so has two writers
@@ -153,7 +186,31 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
         changes[entry] = renamers.get(entry.alias, writers)
     if not all(changes.values()):
         return None  # the module has changed, and not the line of the entry
-    return ChangedImport(present.statement, own, frozenset(in_head), [old.statement for old in earlier], changes)
+    if not present.indexes and not retracted:
+        return None
+    versions = [old.statement for old in earlier]
+    return ChangedImport(present.statement, own, frozenset(in_head), versions, changes, retracted)
+
+
+def _is_rewritten(changed: ChangedImport, lines: Sequence[Line]) -> bool:
+    """Has the file still a name whose entry was removed? Then that was corrected, as to another module."""
+    if not changed.retracted:
+        return False
+    present = words(b" ".join(line_owners.current(lines)))
+    return any(entry.alias in present for entry in changed.retracted)
+
+
+def _retracted(
+    lines: Mapping[int, Line], in_head: set[Imported], versions: Sequence[_Located]
+) -> dict[Imported, Retraction]:
+    """``versions``: the last is the present one."""
+    retracted = {}
+    for version in versions:
+        for entry in sorted(version.statement.entries.keys() - in_head - versions[-1].statement.entries.keys()):
+            holders = _lines_with(entry, lines, versions)
+            if not overlap(holders[0].added_by, holders[-1].removed_by):
+                retracted[entry] = Retraction(holders[0].added_by, holders[-1].removed_by)
+    return retracted
 
 
 def _renames(lines: Iterable[Line]) -> dict[tuple[bytes, bytes], Writers]:
@@ -177,15 +234,16 @@ def _lines_with(entry: Imported, lines: Mapping[int, Line], versions: Sequence[_
     return sorted(holders, key=lambda line: (bool(line.added_by), not line.removed_by))
 
 
-def _loses_words(lines: Sequence[Line]) -> bool:
-    """Has one writer removed an uncommitted word of another? That is a rewrite."""
+def _lost_words(lines: Sequence[Line]) -> set[bytes]:
+    """The uncommitted words of one writer that another has removed, as from a comment."""
+    lost = set()
     replaced = [line for line in lines if line.added_by and line.removed_by]
     remaining = words(b" ".join(line.text for line in lines if line not in replaced))
     for word in words(b" ".join(line.text for line in replaced)) - remaining:
         holders = [line for line in replaced if word in words(line.text)]
         if not overlap(holders[0].added_by, holders[-1].removed_by):
-            return True
-    return False
+            lost.add(word)
+    return lost
 
 
 # ---- reordering ----
@@ -195,6 +253,8 @@ def _history(changed: ChangedImport, first: FirstChanges) -> list[Line] | None:
     """The statement's lines after one write of each writer. None if a version cannot be spelled."""
     history = line_owners.from_head(line.text for line in changed.lines.values() if not line.added_by)
     rest = {entry: writers for entry, writers in changed.changes.items() if entry not in first.owners}
+    for entry in sorted(changed.retracted.keys() & first.owners.keys()):
+        rest[entry] = changed.retracted[entry].removed_by
     known = [*filter(None, [first.result]), *changed.earlier]
     entries = set(changed.in_head)
     for writers, toggled in (*_by_writer(first.owners), *_by_writer(rest)):
@@ -220,7 +280,7 @@ def _spelled(statement: Statement, entries: set[Imported], known: Sequence[State
     for version in known:
         if version.entries.keys() == entries:
             return version.text
-    return import_statements.with_only(statement, entries, known)
+    return import_statements.with_only(statement if statement.entries else known[-1], entries, known)
 
 
 def _written(history: Sequence[Line], writers: Writers, text: bytes) -> list[Line]:
@@ -239,7 +299,7 @@ def _replaced(lines: Sequence[Line], changed: ChangedImport, history: Sequence[L
     """Put ``history`` in the place of the statement's lines. None if HEAD's lines would change their order."""
     start, end = min(changed.lines), max(changed.lines) + 1
     in_head = [index for index, line in changed.lines.items() if not line.added_by]
-    first_present = next(index for index, line in changed.lines.items() if not line.removed_by)
+    first_present = next((index for index, line in changed.lines.items() if not line.removed_by), end)
     above, below = list(lines[:start]), list[Line]()
     # A hunk lists all of its removed lines before the added ones, so other statements may stand in between.
     for index in range(start, end):

@@ -185,3 +185,22 @@ def test_three_writers_of_the_same_imports_commit_or_are_undone_in_any_order(box
         assert imported(repo.git("show", "HEAD:a.py")) == sorted(committed)
         assert imported(repo.read("a.py")) == sorted(committed.union(*wanted.values()))
     assert repo.status() == []
+
+
+@pytest.mark.parametrize("rest", ["", "from m import a", "from m import c"])
+def test_a_name_that_another_has_removed_is_committed_only_while_it_is_needed(box, rest):
+    repo = Recorded(box, {"a.py": text("from m import a|x = 1|def b(): ...|y = 2|b()")})
+    repo.write("ana", "a.py", text("from m import a, b, unused|x = 1|y = 2|b()"))
+    repo.write("bob", "a.py", text(rest) + text("x = 1|y = 2"))
+    assert contents(plan(repo, "bob")) == {"a.py": text(rest) + text("x = 1|def b(): ...|y = 2")}
+    assert contents(plan(repo, "ana")) == {"a.py": text("from m import a, b|x = 1|y = 2|b()")}
+    for writer in ("ana", "bob"):
+        repo.synapse("commit", "-m", "x", "--of", writer)
+    assert repo.status() == []
+
+
+def test_an_import_that_another_has_corrected_is_not_committed_as_it_was(box):
+    repo = Recorded(box, {"a.py": "x = 1\n"})
+    repo.write("ana", "a.py", text("from wrong import a|x = 1|a()"))
+    repo.edit("bob", "a.py", "wrong", "right")
+    assert [tie.reason for tie in plan(repo, "ana").ties] == ["outdated"]

@@ -111,7 +111,7 @@ def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], str
     head = part.in_head.content if part.in_head else None
     if head and not (part.may_be_committed or part.recorded):
         lines = shared_imports.keep_committed(lines, strip, head, frozenset({LATER}))
-    shared = shared_imports.share(part.path, lines, strip, cache(work.other_files))
+    shared = shared_imports.share(part.path, lines, strip, cache(work.other_files), is_undo=True)
     decision = _take_out(work, part, shared.lines, strip)
     if decision.step:
         return decision._replace(step=decision.step._replace(kept_imports=tuple(shared.taken)))
