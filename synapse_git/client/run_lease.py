@@ -117,7 +117,10 @@ class RunLease:
         return False
 
     def _has_left_team(self, error: SynapseError) -> bool:
-        """Tell a team that this machine has left from one whose settings are only broken."""
+        """Has this machine left the claim's team, or was it removed? Broken settings give the same refusals."""
+        if error.reason == "NOT_AUTHORISED":
+            with suppress(SynapseError):
+                return not self._is_listed()
         if error.reason != "UNGOVERNED":
             return False
         teams = read_projects(hub_process.state_dir(self._caller.hub))

@@ -31,6 +31,7 @@ class Machine:
             host.done("synapse-git", "claim", *words, "-t", task, agent="ana")
             self.waiters[task] = self._start("claim", *words, "-t", f"next-{task}", "--wait", "5m", "--agent", "bob")
         host.done("synapse-git", "checkpoint", "-t", "shared", "--data", '"half"', agent="ana")
+        host.done("synapse-git", "claim", "--for-edit", "edited", agent="ana")
         for kind, (words, _) in COMMANDS.items():
             self.commands[kind] = self._start(*words, "--agent", "ana", "--", "sh", "-c", "echo began; exec cat")
         for command in self.commands.values():
@@ -49,6 +50,7 @@ class Machine:
         """Nobody gets any of it, here or on the ``others``."""
         for host in (*others, self.host):
             assert holders(host, WANTED) == dict.fromkeys(WANTED, "ana")
+            assert holders(host, {"edit": ["edited"]}) == {"edit": "ana"}
         assert self.host.synapse("renew", "-t", "shared", "--json", agent="ana").json()["checkpoint"] == "half"
         for process in (*self.waiters.values(), *self.commands.values()):
             assert process.poll() is None, process.communicate()
@@ -60,7 +62,7 @@ class Machine:
             assert command.returncode == 0 and "lost" not in said, said
         for task in TYPED:
             self.host.done("synapse-git", "release", "-t", task, agent="ana")
-        self._check_waiters_hold()
+        self.check_waiters_hold()
 
     def check_told_and_fenced(self):
         inbox = self.host.synapse("inbox", agent="ana").out
@@ -69,9 +71,8 @@ class Machine:
             assert self.host.synapse("renew", "-t", task, agent="ana").code == 1
         assert self.commands["run"].wait(PATIENCE_S) != 0
         assert "was lost" in self.commands["lock"].communicate("", timeout=PATIENCE_S)[1]
-        self._check_waiters_hold()
 
-    def _check_waiters_hold(self):
+    def check_waiters_hold(self):
         for waiter in self.waiters.values():
             assert waiter.wait(PATIENCE_S) == 0, waiter.communicate()
         assert holders(self.host, WANTED) == dict.fromkeys(TYPED, "bob")
@@ -151,6 +152,19 @@ def test_leaving_tells_and_fences_the_holders_and_the_waiters_go_on_alone(hosts,
     machine = Machine(host, stack)
     host.done("synapse-git", "team", "leave", NAMESPACE)
     machine.check_told_and_fenced()
+    machine.check_waiters_hold()
+
+
+def test_a_removed_members_commands_learn_it_and_its_waiters_give_up(hosts):
+    a, b, stack = hosts
+    assert join(b, *found(a)).code == 0
+    machine = Machine(b, stack)
+    a.done("synapse-git", "team", "remove", NAMESPACE, "b")
+    until(lambda: b.synapse("status", "--json").json()["claims"] == [], PATIENCE_S)
+    machine.check_told_and_fenced()
+    for waiter in machine.waiters.values():
+        assert "team leave" in waiter.communicate(timeout=PATIENCE_S)[1]
+        assert waiter.returncode != 0
 
 
 def test_a_shared_claim_or_name_that_the_team_holds_already_ends_with_a_notice(hosts):
