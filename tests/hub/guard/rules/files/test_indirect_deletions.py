@@ -129,3 +129,6 @@ def test_each_question_says_that_a_large_file_has_no_copy(box, repo):
     agent.end(removal)
     box.done("synapse-git", "recover", "logo.psd", cwd=repo)
     assert (repo / "logo.psd").read_bytes() == content
+
+    sh(box, repo, "git stash -q")
+    assert "No copy" in agent.dry_run("git stash drop").question
