@@ -46,7 +46,7 @@ class CommitCopies:
 
     def sources(self, here: Checkout, moves: Sequence[Move]) -> dict[str, list[str]]:
         """For each new commit, where its changes come from. That includes itself, unless it is only rebased."""
-        sources = {}
+        sources: dict[str, list[str]] = {}
         rebase_start = None
         for index, move in enumerate(moves):
             action = move.action

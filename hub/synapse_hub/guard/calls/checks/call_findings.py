@@ -15,6 +15,7 @@ from synapse_hub.guard.calls.checks import (
     named_writers,
     saved_patches,
     takeover_calls,
+    unnamed_branches,
     unnamed_worktrees,
     whole_writes,
 )
@@ -115,7 +116,7 @@ class CallFindings:
         scene.steps = list(resolve.settled(self._intent.steps))
         for checkout, named in staging_notes.named_files(scene).items():
             sources.sweeps.before_staging(scene.agent, checkout, self._run.event.command, named)
-        for step in scene.steps:
+        for index, step in enumerate(scene.steps):
             is_known = any(not isinstance(effect, Unknown) for effect in step.effects)
             if is_known and step.is_git and step.directory and (here := scene.checkout(step.directory)):
                 sources.after_commit.look(here)
@@ -123,6 +124,7 @@ class CallFindings:
             for finding in lookup.findings(scene, step):
                 if not (isinstance(finding.fact, Rewind) and sources.commits.takes_back_reset(scene, step)):
                     self.findings.append(finding)
+            self.findings += unnamed_branches.findings(scene, self._intent.commands, index)
 
     def _of_named_files(self, arguments: object) -> list[Finding]:
         """What stands against the files that a tool or a patch names. ``arguments``: None without a history."""

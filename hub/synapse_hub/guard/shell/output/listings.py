@@ -23,6 +23,7 @@ from synapse_hub.guard.shell.output.checkout_state import Branch, FileStatus, Un
 _MAX_LINES = 2000
 _MAX_WORDS = 20
 _BY_HISTORY = ("merged", "no-merged", "contains", "no-contains")
+_CHANGE_TRACKING = ("fetch", "pull", "push", "remote")
 _ATOM = re.compile(r"%\(([^()]*)\)")
 
 # From the words and the top of the checkout to the lines of the output. None if they are unknown.
@@ -46,8 +47,12 @@ def output_of(command: Command, earlier: Sequence[Command]) -> Word:
     root = layout.root_around(os.path.realpath(called.directory)) if os.path.isdir(called.directory) else ""
     if not root or not layout.guarded_root(root):
         return None
+    if _asks_current_branch(words):
+        return _current_branch(words, root, earlier)
+    if _shows_tracking(words) and any(git_verb(before) in _CHANGE_TRACKING for before in earlier):
+        return None  # which upstreams are gone is known only after the fetch
     writing = [before for before in earlier if git_verb(before) and not only_reads(before)]
-    if writing and (listing is not _branches or words.has(*_BY_HISTORY, "show-current")):
+    if writing and (listing is not _branches or words.has(*_BY_HISTORY)):
         return None  # Git will have changed the answer by then
     for word in (*words.operands, words.value("format")):
         Limit.WILDCARD.check(len(word or ""))
@@ -66,11 +71,35 @@ def output_of(command: Command, earlier: Sequence[Command]) -> Word:
 # ---- branches ----
 
 
+def _asks_current_branch(words: GitWords) -> bool:
+    if words.verb == "branch":
+        return words.has("show-current")
+    option = {"rev-parse": "abbrev-ref", "symbolic-ref": "short"}.get(words.verb, "")
+    return words.has(option) and words.operands == ["HEAD"]
+
+
+def _current_branch(words: GitWords, root: str, earlier: Sequence[Command]) -> Word:
+    """The name is unknown once the line may have changed it, unless it has just made that branch."""
+    for command in filter(git_verb, reversed(earlier)):
+        before = GitWords(invocation(command), ())
+        if before.verb in ("checkout", "switch"):
+            name = before.value("b", "B", "c", "C") if before.directory == words.directory else ""
+            return f"{name}\n" if name else None
+        renames = before.verb == "branch" and before.has("m", "M", "move")
+        if renames or not (only_reads(command) or before.verb in ("commit", "merge", "pull", "push", "reset")):
+            return None
+    if current := refs.branch(layout.git_dir_of(root)):
+        return f"{current}\n"
+    return "HEAD\n" if words.verb == "rev-parse" else ""
+
+
+def _shows_tracking(words: GitWords) -> bool:
+    return words.has("v", "verbose") or "upstream" in words.value("format")
+
+
 def _branches(words: GitWords, root: str) -> list[str] | None:
     """``git branch`` and ``git for-each-ref refs/heads``."""
     current = refs.branch(layout.git_dir_of(root))
-    if words.has("show-current"):
-        return [current] if current else []
     patterns = [*map(str, words.operands)]
     if words.verb == "branch" and patterns and not words.has("list", "l", *_BY_HISTORY):
         return None  # it makes a branch
@@ -79,8 +108,7 @@ def _branches(words: GitWords, root: str) -> list[str] | None:
     commits = {name: git.commit_id(root, words.value(name) or "HEAD") for name in _BY_HISTORY if words.has(name)}
     if not all(commits.values()) or any(words.count(name) > 1 for name in commits):
         return None
-    tracks = words.has("v", "verbose") or "upstream" in words.value("format")
-    branches = checkout_state.branches(root, commits, tracks=tracks)
+    branches = checkout_state.branches(root, commits, tracks=_shows_tracking(words))
     if patterns:
         branches = [branch for branch in branches if any(_names(words.verb, pattern, branch) for pattern in patterns)]
     if words.has("format") or words.verb == "for-each-ref":
@@ -146,8 +174,6 @@ def _rev_parse(words: GitWords, root: str) -> list[str] | None:
             return [git_dir]
         case ["git-common-dir"], []:
             return [layout.common_dir(git_dir)]
-        case ["abbrev-ref"], ["HEAD"]:
-            return [refs.branch(git_dir) or "HEAD"]
         case [] | ["short"], [str(revision)] if commit := git.commit_id(root, revision):
             return [commit[:7] if words.has("short") else commit]
     return None
@@ -239,4 +265,5 @@ _LISTINGS: dict[str, tuple[_Listing, set[str]]] = {
     "merge-base": (_merge_base, set()),
     "rev-parse": (_rev_parse, {"git-dir", "git-common-dir", "absolute-git-dir", "path-format", "abbrev-ref", "short"}),
     "status": (_status, {"porcelain", "s", "short", "u", "untracked-files"}),
+    "symbolic-ref": (lambda _words, _root: None, {"short", "q", "quiet"}),  # only for the current branch
 }

@@ -1,0 +1,57 @@
+"""A forced deletion of branches that only the shell can name is judged by its worst case."""
+
+import pytest
+
+from tests.hub.guard.commanding import box, repo, sh, verdicts
+from tests.simulated_agent.agent import SimulatedAgent
+
+__all__ = ["box", "repo"]
+
+UNNAMED = (
+    "git fetch -p && git branch -vv | grep ': gone]' | awk '{print $1}' | xargs git branch -D",
+    "git pull; for b in $(git branch -vv | grep gone | cut -d' ' -f3); do git branch -D $b; done",
+    './stale.sh | while read b; do git branch -d "$b" || git branch -D "$b"; done',
+    "git branch --delete --force $(./stale.sh)",
+    "git branch -D fix/$NAME",
+    "git switch -c copy $b && git switch - && git branch -D copy $b",
+    "git update-ref -d refs/heads/fix/$NAME",
+)
+
+
+@pytest.fixture
+def agent(box, repo):
+    """The person has a commit on fix/task, and the agent one on tmp-1."""
+    sh(box, repo, "git switch -qc fix/task; echo x >>src/a.py; git commit -qam task; git switch -q main")
+    agent = SimulatedAgent(box, repo)
+    agent.run("git switch -qc tmp-1; echo y >>src/b.py; git commit -qam own")
+    return agent
+
+
+def test_it_is_refused_only_if_somebody_else_may_lose_a_commit(box, repo, agent):
+    sh(box, repo, "git branch fix/twin fix/task")
+    for line in UNNAMED:
+        outcome = agent.dry_run(line)
+        assert outcome.decision == "deny", line
+        assert "fix/task" in outcome.reason and "List them first" in outcome.reason
+    sh(box, repo, "git tag kept fix/task; git switch -q main")
+    assert verdicts(agent, *UNNAMED) == ["allow"] * len(UNNAMED)
+
+
+def test_cleaning_up_ones_own_branches_asks_nothing(agent):
+    for line in (
+        "git switch main && git branch -D tmp-1",
+        "git switch main; b=tmp-1; git branch -D $b",
+        "git switch main; for b in tmp-1 side; do git branch -D $b; done",
+        "git switch main; for n in $(seq 3); do git branch -D tmp-$n; done",
+        "git switch main && git pull && git branch | grep tmp- | xargs git branch -D",
+        "git switch main; git branch --list 'tmp-*' | while read b; do git branch -D $b; done",
+        "git switch main && git pull && git branch --merged | grep -v main | xargs git branch -D",
+        "git switch main && git branch -D @{-1}",
+        "git push && b=$(git branch --show-current) && git switch main && git branch -D $b",
+        'b=$(git symbolic-ref --short HEAD); git switch main; git branch -D "$b"',
+        "git switch -c try && b=$(git rev-parse --abbrev-ref HEAD) && git switch - && git branch -D $b",
+        'b=$(uuidgen); git checkout -q -b "$b" && make; git checkout -; git branch -D "$b"',
+        "b=$(date +%s); W=$(mktemp -d); git worktree add $W -b $b; git worktree remove $W; git branch -D $b",
+        "./stale.sh | xargs git branch -d",
+    ):
+        assert verdicts(agent, line) == ["allow"], line
