@@ -171,7 +171,8 @@ def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> li
         name = agent or turn.agent
         commits, actions = [], []
         for commit, maker in made.items():
-            if turn.start <= maker.at < turn.end and is_called(maker.agent, name):
+            is_only_rebased = bool(maker.originals) and commit not in maker.originals
+            if turn.start <= maker.at < turn.end and is_called(maker.agent, name) and not is_only_rebased:
                 commits.append(commit)
         for event in activities:
             if turn.start <= event.at < turn.end and is_called(event.actor, name):

@@ -95,3 +95,13 @@ def test_conflicts_says_where_only_land_merges_a_changelog(box, repo):
     said = box.done("synapse-git", "conflicts")
     assert "git merge would stop at new entries in CHANGELOG.md" in said and "cleanly" not in said
     assert json.loads(box.done("synapse-git", "conflicts", "--json"))["resolved_by_land"] == ["CHANGELOG.md"]
+
+
+def test_turns_lists_no_commit_that_the_agent_has_only_rebased(box, agents):
+    ana, ben = agents
+    ana.run("git switch -qc side && git commit -q --allow-empty -m base && git switch -q main")
+    ana.run("echo more >>text && git commit -qam more")
+    ana.event("Stop")
+    ben.run("git rebase -q side && git commit -q --allow-empty -m own")
+    (turn,) = box.synapse("turns", ben.name, "--json").json()["turns"]
+    assert turn["commits"] == box.done("git", "rev-parse", "HEAD").split()
