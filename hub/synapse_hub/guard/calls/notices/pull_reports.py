@@ -3,46 +3,19 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
 from contextlib import suppress
-from typing import NamedTuple
 
-from synapse_git.agents import rights
 from synapse_git.base import files, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
 from synapse_hub.guard.rules.branches import pull_lookups
-from synapse_hub.guard.rules.model.facts import Finding, HeadMove
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import advice, phrases
 from synapse_hub.guard.work.git_operation import open_merges
-
-
-class WatchedPull(NamedTuple):
-    """A checkout before a pull of ``source``. ``written_at``: the mtime of each file with other agents' lines."""
-
-    here: Checkout
-    move: HeadMove
-    source: str
-    head: str
-    written_at: dict[str, float]
-
-
-def watch(scene: Scene, findings: Iterable[Finding]) -> list[WatchedPull]:
-    """Note the state before each pull or merge that passes beside other agents. Raises: CheckoutError."""
-    watched = []
-    for finding in findings:
-        move = finding.fact
-        if not isinstance(move, HeadMove) or not move.spares_agents or not move.at_work.agents:
-            continue
-        if move.update and (here := scene.checkout(move.place.root)):
-            written_at = {path: files.written_at(f"{here.root}/{path}") for path in scene.files_of(here, *rights.LIVE)}
-            watched.append(WatchedPull(here, move, move.update.source, refs.head(here.git_dir), written_at))
-    return watched
 
 
 def report(guard: Guard, run: HookRun, pull: WatchedPull) -> None:

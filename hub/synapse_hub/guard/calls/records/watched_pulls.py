@@ -1,0 +1,36 @@
+"""Remember a checkout before a pull, so that `notices.pull_reports` can tell what the pull has done."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from synapse_git.agents import rights
+from synapse_git.base import files
+from synapse_git.repo import refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.facts import Finding, HeadMove
+from synapse_hub.guard.rules.model.scene import Scene
+
+
+class WatchedPull(NamedTuple):
+    """A checkout before a pull of ``source``. ``written_at``: the mtime of each file with other agents' lines."""
+
+    here: Checkout
+    move: HeadMove
+    source: str
+    head: str
+    written_at: dict[str, float]
+
+
+def watch(scene: Scene, findings: Iterable[Finding]) -> list[WatchedPull]:
+    """Note the state before each pull or merge that passes beside other agents. Raises: CheckoutError."""
+    watched = []
+    for finding in findings:
+        move = finding.fact
+        if not isinstance(move, HeadMove) or not move.spares_agents or not move.at_work.agents:
+            continue
+        if move.update and (here := scene.checkout(move.place.root)):
+            written_at = {path: files.written_at(f"{here.root}/{path}") for path in scene.files_of(here, *rights.LIVE)}
+            watched.append(WatchedPull(here, move, move.update.source, refs.head(here.git_dir), written_at))
+    return watched
