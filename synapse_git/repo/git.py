@@ -14,6 +14,7 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import partial
 from typing import IO
 
 from synapse_git.base import layout, trusted_programs
@@ -128,13 +129,16 @@ def _prepared(
     owns_index: bool = False,
     keeps_config: bool = False,
     discovers: bool = False,
+    drivers: bool = True,
 ) -> tuple[list[str], Mapping[str, str]]:
     """The command line and the environment of a Git process. Raises: CheckoutError."""
     if _is_confined.get():
         from synapse_git.repo import git_confinement  # commands start sooner without it
 
         given = env if keeps_config else _with_users_config(arguments, env)
-        arguments, env = git_confinement.confined(arguments, given, lambda words: run(words, given, ok=(0, 1)))
+        arguments, env = git_confinement.confined(
+            arguments, given, lambda words: run(words, given, ok=(0, 1)), drivers=drivers
+        )
         env = {**env, "PATH": trusted_programs.search_path(env)}
     if arguments[0] == "-C" and "--git-dir" not in arguments and not discovers:
         env = in_directory(arguments[1], env)
@@ -160,15 +164,21 @@ class Question:
         owns_index: bool = False,
         keeps_config: bool = False,
         discovers: bool = False,
+        drivers: bool = True,
     ) -> None:
         """Its input is the file ``stdin``, or the output of ``reads``, whose `finish` then gives none.
 
         ``owns_index``: nobody else uses the index that ``env`` names, so Git may lock it to update its caches.
         ``keeps_config``: the user's configuration is where ``env`` says, whatever `config_places` remembers.
         ``discovers``: the directory after ``-C`` may be anybody's, so Git must apply its ``safe.*`` checks.
+        ``drivers``: a confined Git may run the filters and merge drivers of a trusted configuration.
         """
         self._arguments = arguments
-        words, env = _prepared(arguments, env, owns_index=owns_index, keeps_config=keeps_config, discovers=discovers)
+        self._may_repeat = drivers and _is_confined.get() and not (reads or stdin)
+        self._again = partial(Question, arguments, env, keeps_config=keeps_config, discovers=discovers)
+        words, env = _prepared(
+            arguments, env, owns_index=owns_index, keeps_config=keeps_config, discovers=discovers, drivers=drivers
+        )
         self._child: _Child = _Child(
             words,
             env=env,
@@ -179,6 +189,7 @@ class Question:
         if reads and reads._child.stdout:
             reads._child.stdout.close()
             reads._child.stdout = None
+            reads._may_repeat = False
 
     def finish(self) -> tuple[int, bytes, str]:
         """Exit status, output and error output, for callers to whom the status is the answer. Raises: GitTimeout."""
@@ -187,7 +198,14 @@ class Question:
         except subprocess.TimeoutExpired:
             self._kill()
             raise GitTimeout(f"{self._name()} took too long") from None
-        return self._child.returncode, printed or b"", errors.decode("utf-8", "replace").strip()
+        status, complaint = self._child.returncode, errors.decode("utf-8", "replace").strip()
+        if status and self._may_repeat:
+            from synapse_git.repo import git_confinement
+
+            # The hub's PATH may lack a filter. That must not hide the changes in all other files.
+            if git_confinement.may_work_without_filters(self._arguments, status, complaint):
+                return self._again(drivers=False).finish()
+        return status, printed or b"", complaint
 
     def result(self, ok: Collection[int] = (0,)) -> bytes:
         """The output. ``ok``: the exit statuses that are no failure. Raises: GitFailed, GitTimeout."""

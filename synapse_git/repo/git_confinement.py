@@ -8,6 +8,7 @@ drivers are off in submodules and nested repositories, since whoever can write f
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -45,6 +46,10 @@ _OPTIONS = {
 }
 # These keep what a filter gives, so they must fail without it. The others only compare.
 _CONVERTING = ("add", "cat-file", "checkout-index", "update-index")
+# These change nothing, so they can be repeated.
+_COMPARING = ("diff", "diff-files", "diff-index", "ls-files", "status")
+# Git does not say "filter" if a long-running one, such as git-lfs, exits before its handshake.
+_FILTER_FAILURE = re.compile(r"filter|remote end hung up|subprocess|packet write")
 _DRIVER_KEYS = r"^(filter|merge|hook)\..*\.(clean|smudge|process|required|driver|command)$"
 
 
@@ -63,13 +68,15 @@ def split(words: Sequence[str]) -> Call:
     return Call(words[:at], words[at] if at < len(words) else "", words[at + 1 :])
 
 
-def confined(words: Sequence[str], env: Mapping[str, str], run: Run) -> tuple[list[str], dict[str, str]]:
+def confined(
+    words: Sequence[str], env: Mapping[str, str], run: Run, *, drivers: bool = True
+) -> tuple[list[str], dict[str, str]]:
     """The arguments and the environment with which to start Git instead. Raises: what ``run`` raises."""
     call = split(words)
     if call.verb in _READING_SETTINGS:
         return [*words], {**env, **_VARIABLES}
     settings = dict(_SETTINGS)
-    if call.verb not in _WITHOUT_DRIVERS and not _has_trusted_configuration(call, env):
+    if call.verb not in _WITHOUT_DRIVERS and not (drivers and _has_trusted_configuration(call, env)):
         settings |= _drivers_off(call, run)
     arguments = [*_OPTIONS.get(call.verb, ()), *call.arguments]
     if call.verb == "diff-index" and "--cached" not in arguments:
@@ -77,6 +84,11 @@ def confined(words: Sequence[str], env: Mapping[str, str], run: Run) -> tuple[li
     if call.verb == "add":
         arguments += _unmoved_submodules(call, run)
     return [*call.options, call.verb, *arguments], {**env, **_VARIABLES, **_as_variables(settings)}
+
+
+def may_work_without_filters(words: Sequence[str], status: int, errors: str) -> bool:
+    """Has a filter made this comparison fail? Without filters, Git lists their files as changed when in doubt."""
+    return status not in (0, 1) and split(words).verb in _COMPARING and bool(_FILTER_FAILURE.search(errors))
 
 
 def runs_filters(root: str) -> bool:

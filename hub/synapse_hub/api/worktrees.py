@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from typing import Literal
 from urllib.parse import parse_qs
@@ -11,7 +12,7 @@ from starlette.responses import Response
 
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.errors import SynapseError
-from synapse_git.base.repo_paths import WirePath, from_wire, normalise, paths_to_wire
+from synapse_git.base.repo_paths import WirePath, from_wire, normalise, paths_to_wire, to_bytes
 from synapse_hub.api import requests, responses
 from synapse_hub.api.host import Host
 from synapse_hub.core.commands import (
@@ -30,7 +31,7 @@ from synapse_hub.service.checkout_memory import WatchState
 from synapse_hub.service.fields import finite
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
-from synapse_hub.service.worktrees import document, enter
+from synapse_hub.service.worktrees import GUARD, document, enter
 from synapse_hub.threads import in_own_thread
 
 
@@ -127,6 +128,16 @@ async def history(host: Host, services: Services, request: Request) -> Response:
     except SynapseError as error:
         raise Rejected("JOURNAL_UNAVAILABLE", str(error)) from error
     return responses.document({"recording": recording}, services.hub.state.seq, services.hub.now())
+
+
+async def recording(host: Host, services: Services, request: Request) -> Response:
+    """``GET /v2/recording?worktree=ID``: `{failure, filters}`, both empty if the hub can record all its files."""
+    requests.filters(services, request, "worktree")
+    entry = services.hub.state.worktrees.get(request.query_params.get("worktree", ""))
+    if entry is None or GUARD not in entry.layers:
+        raise Rejected("INVALID_REQUEST", "no guarded worktree has this id")
+    failure, filters = await in_own_thread(host.hooks.check_recording, os.fsdecode(to_bytes(from_wire(entry.root))))
+    return responses.document({"failure": failure, "filters": filters}, services.hub.state.seq, services.hub.now())
 
 
 async def watchers(services: Services, request: Request) -> Response:

@@ -1,29 +1,35 @@
-"""Which files Git passes through a clean filter, such as LFS, nbstripout or git-crypt. No filter is run."""
+"""Which files Git passes through a clean filter, such as LFS, nbstripout or git-crypt."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection
 
 from synapse_git.changes.plumbing import index
-from synapse_git.repo import git, git_confinement
+from synapse_git.repo import clean_filters, git_confinement
 
 
 def with_clean_filter(root: str, paths: Collection[str]) -> set[str]:
     """Those of ``paths`` whose ``filter`` attribute names a driver that is configured. Raises: CheckoutError."""
-    drivers: dict[str, str] = {}
-    for batch in index.batches(paths):
-        fields = git.output(root, "check-attr", "-z", "filter", "--", *map(index.argument, batch)).split("\0")
-        drivers |= {path: driver for path, driver in zip(batch, fields[2::3], strict=True) if driver != "unspecified"}
-    if not drivers:
-        return set()
-    keys = git.output(root, "config", "--name-only", "--get-regexp", r"^filter\..*\.(clean|process)$", ok=(0, 1))
-    configured = {key.removeprefix("filter.").rpartition(".")[0] for key in keys.splitlines()}
-    return {path for path, driver in drivers.items() if driver in configured}
+    return set().union(*_by_configured_filter(root, paths).values())
 
 
 def unconverted(root: str, paths: Collection[str]) -> set[str]:
-    """Those of ``paths`` that have a filter which the hub does not run.
+    """Those of ``paths`` that have a filter which the hub does not run, or cannot.
 
     Their recorded lines cannot be compared with HEAD's. Raises: CheckoutError.
     """
-    return set() if git_confinement.runs_filters(root) else with_clean_filter(root, paths)
+    runs_filters = git_confinement.runs_filters(root)
+    found: set[str] = set()
+    for driver, filtered in _by_configured_filter(root, paths).items():
+        if not runs_filters or clean_filters.error_of(root, driver, [*map(index.argument, filtered)], os.environ):
+            found.update(filtered)
+    return found
+
+
+def _by_configured_filter(root: str, paths: Collection[str]) -> dict[str, list[str]]:
+    by_name = {index.argument(path): path for path in paths}
+    groups = clean_filters.by_filter(root, [*by_name])
+    groups.pop("unspecified", None)
+    drivers = clean_filters.configured(root).intersection(groups) if groups else ()
+    return {driver: [by_name[name] for name in groups[driver]] for driver in drivers}

@@ -18,17 +18,20 @@ from synapse_git.changes.work import hidden_content
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import conflict_markers, line_matching
 from synapse_git.history.recovery import databases
+from synapse_git.repo import git_confinement
 
 _EXISTED = "the undo would delete this file, although it existed before. To delete it anyway, add --force"
 _MARKERS = "a conflict was resolved here, and the undo would bring its markers back. To allow that, add --force"
 _UNCONVERTED = "it has a filter, and the hub runs none in a submodule. To discard all changes in it, use git restore"
+_FAILING_FILTER = "the hub cannot run its filter. For the cure: synapse-git doctor"
 _HAS_LOG = "this database has changes in its log. Stop the program that uses it, or open and close it once"
 _HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
 
 
 def unconverted(work: Work, draft: Draft) -> Iterator[Left]:
     for path in filters.unconverted(work.tree.root, draft.steps):
-        yield Left(path, "filtered", detail=_UNCONVERTED)
+        detail = _FAILING_FILTER if git_confinement.runs_filters(work.tree.root) else _UNCONVERTED
+        yield Left(path, "filtered", detail=detail)
 
 
 def with_hidden_content(work: Work, draft: Draft) -> Iterator[Left]:

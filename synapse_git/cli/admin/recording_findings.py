@@ -1,0 +1,100 @@
+"""What `doctor` says about the recording of each checkout. The hub may have another PATH than this shell."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any
+
+from synapse_git.base import hub_process, repo_paths, texts, trusted_programs
+from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.cli.admin import hub
+from synapse_git.cli.admin.finding import Finding
+from synapse_git.cli.common import worktree_setup
+from synapse_git.cli.common.context import Context
+from synapse_git.repo import clean_filters, git
+
+_RESTART = "synapse-git doctor --fix"
+
+
+def find(context: Context, known: Sequence[Mapping[str, Any]], near: Collection[str]) -> Iterator[Finding]:
+    """Check this checkout, and all that the hub should be recording now.
+
+    ``known``: the hub's worktrees. ``near``: the roots of this repository, of which lesser things are said too.
+    """
+    here = context.checkout_if_any
+    for worktree in known:
+        root, watch = repo_paths.from_wire(worktree["root"]), worktree["watch"]
+        is_used = worktree["agents"] or watch["reason"] or (here and here.outer.root == root)
+        faults = []
+        if is_used and worktree_setup.GUARD in worktree["layers"] and os.path.lexists(f"{root}/.git"):
+            faults = list(_faults(context, worktree["worktree"], root))
+        yield from faults
+        if root in near and not faults:
+            yield from _watcher(root, watch, has_agents=bool(worktree["agents"]))
+
+
+def cure_if_marked_bare(root: str) -> str:
+    """Return the command that unsets a stray ``core.bare`` in a checkout, as tests leave it; else ''."""
+    if not os.path.isfile(f"{root}/.git/index"):  # a repository that is meant to be bare has none
+        return ""
+    status, printed, _ = git.ask(
+        ["--git-dir", f"{root}/.git", "config", "--bool", "core.bare"], git.scrubbed(os.environ)
+    )
+    if status or printed.strip() != b"true":
+        return ""
+    return f"git -C {texts.shell(root)} config core.bare false"
+
+
+def _faults(context: Context, worktree: str, root: str) -> Iterator[Finding]:
+    try:
+        checked = context.query("/v2/recording", worktree=worktree).document
+    except SynapseError as error:
+        yield Finding(None, f"the recording of {root} was not checked: {error}", gap="a checkout was not checked")
+        return
+    if checked["failure"]:
+        yield _not_recorded(context, root, checked["failure"])
+    for driver, complaint in checked["filters"].items():
+        yield _failing_filter(context, root, driver, complaint)
+
+
+def _not_recorded(context: Context, root: str, failure: str) -> Finding:
+    what = f"changes in {root} are not recorded, so lost work could not be recovered: {texts.said(failure, most=None)}"
+    try:
+        git.output(root, "status", "--porcelain", "--untracked-files=no")
+    except CheckoutError:
+        cure = cure_if_marked_bare(root)
+        return Finding(False, what, cure or f"repair what Git complains about: git -C {texts.shell(root)} status")
+    return _cured_by_restart(context, what)
+
+
+def _failing_filter(context: Context, root: str, driver: str, complaint: str) -> Finding:
+    what = (
+        f"the hub cannot run the filter {texts.said(driver)} in {root}, so its files are copied, "
+        f"but cannot be compared or undone: {texts.said(complaint)}"
+    )
+    hubs_env = {**context.env, "PATH": trusted_programs.search_path(context.env)}
+    if driver not in clean_filters.failing(root, hubs_env):
+        return _cured_by_restart(context, what)
+    if driver not in clean_filters.failing(root, context.env):
+        return Finding(False, what, f"install its program outside of any checkout, then: {_RESTART}")
+    return Finding(False, what, f"it fails in this shell too. Install or repair its program, then: {_RESTART}")
+
+
+def _cured_by_restart(context: Context, what: str) -> Finding:
+    if hub_process.configured(context.hub):
+        return Finding(False, what, "restart the hub that SYNAPSE_HUB names, with this shell's PATH")
+    return Finding(False, what, _RESTART, partial(hub.restart, context))
+
+
+def _watcher(root: str, watch: Mapping[str, Any], *, has_agents: bool) -> Iterator[Finding]:
+    if watch["copies"]:
+        what = f"unfinished work in {root} could not be recovered if it were lost: {watch['copies']}"
+        yield Finding(None, what, gap="some work has no copy")
+    if has_agents and watch["state"] == "live":
+        yield Finding(True, f"the hub sees every change in {root}")
+    elif has_agents and watch["state"] == "degraded":
+        yield Finding(None, f"the watcher in {root} may see changes late: {watch['reason']}")
+    elif has_agents:
+        yield Finding(None, f"the watcher in {root} has not started yet")

@@ -1,0 +1,54 @@
+"""A filter that the hub cannot run costs only its own files, and `doctor` names each cure."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+def faults(box):
+    return [finding for finding in box.synapse("doctor", "--json").json()["findings"] if finding["ok"] is False]
+
+
+@pytest.fixture
+def notebook(box, repo):
+    """A committed file whose filter came onto PATH after the hub's start."""
+    box.done("synapse-git", "hub", "start")
+    program = box.write("filters/strip-outputs", "#!/bin/sh\ngrep -v ^output\n", cwd=box.home)
+    program.chmod(0o755)
+    box.env["PATH"] = f"{program.parent}:{box.env['PATH']}"
+    for key, value in (("clean", "strip-outputs"), ("smudge", "cat"), ("required", "true")):
+        box.done("git", "config", f"filter.strip.{key}", value)
+    box.write(".gitattributes", "*.ipynb filter=strip\n")
+    box.write("study.ipynb", "cell\n")
+    box.done("git", "add", ".")
+    box.done("git", "commit", "-m", "notebook")
+    return box.write("study.ipynb", "cel2\n")
+
+
+@pytest.mark.parametrize("kind", ["clean", "process"])
+def test_other_files_are_still_recorded(box, repo, notebook, kind):
+    box.done("git", "config", f"filter.strip.{kind}", "strip-outputs")
+    mine = box.write("notes.txt", "mine\n")
+    agent = SimulatedAgent.started(box)
+    agent.run_script("rm notes.txt")
+    box.done("synapse-git", "recover", "notes.txt")
+    assert mine.read_text() == "mine\n"
+    assert agent.dry_run("git checkout -- study.ipynb").refusal
+    assert agent.dry_run("git add -A && git commit -m all").refusal
+
+
+def test_doctor_restarts_the_hub_with_this_path(box, notebook):
+    (fault,) = faults(box)
+    assert "filter strip" in fault["what"]
+    box.done("sh", "-c", fault["fix"])
+
+
+def test_doctor_fails_where_git_cannot_compare_files(box, repo):
+    (repo / ".git/index").write_text("damaged")
+    assert "are not recorded" in faults(box)[0]["what"]
+
+
+def test_the_cure_for_a_checkout_that_is_marked_bare_works(box, repo):
+    box.done("git", "config", "core.bare", "true")
+    box.done("sh", "-c", faults(box)[0]["fix"])
+    box.done("git", "status")
