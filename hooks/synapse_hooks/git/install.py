@@ -166,6 +166,18 @@ def install(cwd: str, env: Mapping[str, str], *, strict: bool = False, keep_unus
     return {**_report(repository, mode, written), "strict": strict, "stranded": stranded}
 
 
+def pin(cwd: str, env: Mapping[str, str]) -> None:
+    """Make the guard outlast a change of ``core.hooksPath`` in the repository's configuration.
+
+    Our include goes last, so its value wins, and the stand-ins look up the project's directory when they run.
+    `install` takes it out again if it is not needed. Raises: CheckoutError, OSError.
+    """
+    with hook_files.alone(checkout.locate(cwd, env).common_dir):
+        repository = Repository(cwd, env)
+        _include(repository, (), strict=repository.strict())
+        repository.include(repository.config, repository.stand_ins.config)
+
+
 def uninstall(cwd: str, env: Mapping[str, str]) -> dict[str, Any]:
     """Leave the repository around ``cwd`` as if it had never been guarded; what was done, as `install` says it.
 

@@ -1,17 +1,22 @@
-"""Add to an agent's commit the doubtful changes that it cannot do without, such as an inline snapshot."""
+"""Add to an agent's commit the doubtful changes of its hooks, and those it needs, such as an inline snapshot."""
 
 from __future__ import annotations
 
 from synapse_git.changes.commit import planning, prerequisites
 from synapse_git.changes.commit.planning import Plan, Request
 from synapse_git.changes.work.checkout_work import TakenDoubt, Work, matches
-from synapse_git.history.lines.writers import YOU
+from synapse_git.history.lines.writers import BY_AGENTS_HOOK, YOU
 
 
 def plan(work: Work, request: Request) -> Plan:
     """As `planning.plan`. It leaves what it has added in `Work.taken_doubts`. Raises: CheckoutError."""
     work.taken_doubts.clear()
+    if not request.without_corrections:
+        _take_changes_of_hooks(work, request)
     planned = planning.plan(work, request)
+    if planned.ties and work.taken_doubts:  # what a hook wrote must not hold the agent's own work back
+        work.taken_doubts.clear()
+        planned = planning.plan(work, request)
     if request.without_corrections:  # a doubtful change may be one
         return planned
     agents = {f"{name} or {YOU}": name for name in request.writers}
@@ -24,3 +29,11 @@ def plan(work: Work, request: Request) -> Plan:
                 work.taken_doubts[path] = TakenDoubt(agents[writer], only_adjacent)
         planned = planning.plan(work, request)
     return planned
+
+
+def _take_changes_of_hooks(work: Work, request: Request) -> None:
+    for file in work.files():
+        doubtful = [writer for writer in file.owners if writer.is_doubtful]
+        for name in request.writers if doubtful and matches(file.path, request.pathspecs) else ():
+            if all(writer.doubt == BY_AGENTS_HOOK and writer.agents == (name,) for writer in doubtful):
+                work.taken_doubts[file.path] = TakenDoubt(name, only_adjacent=False)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import files, processes
 from synapse_git.base.bounded import trim
-from synapse_git.history.attribution import file_writers
+from synapse_git.history.attribution import file_writers, hook_windows
 from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
@@ -35,6 +35,7 @@ _LONGEST_CALL_S = 3600.0
 _LONGEST_FOLLOW_UP_S = 120.0
 _ENDED_JOB_KEPT_S = 30.0
 _MAX_WINDOWS = 8
+_MAX_HOOK_WINDOWS = 50
 _MAX_AGENTS = 1000
 _MAX_DECIDED = 400
 _MAX_CONFIRMED = 10_000
@@ -67,6 +68,7 @@ class Calls:
         self._jobs = _stored_jobs(store)
         self._last_edits: dict[str, float] = {}
         self._writes = StepWrites()
+        self._hook_windows: deque[hook_windows.HookWindow] = deque(maxlen=_MAX_HOOK_WINDOWS)
         # The calls that were closed or found to run, in that order, each with the monotonic time.
         self._decided: deque[tuple[float, Call]] = deque(maxlen=_MAX_DECIDED)
         # By `Writer.seen`, the candidates whose calls ran. The change stays provisional while those of others wait.
@@ -125,7 +127,10 @@ class Calls:
             # After Git's part of a call, a later step that names the file has yet to write it.
             if not is_only_committed and not inquiry.may_be_a_reset_or_pop(finding):
                 self._writes.note(changed, finding)
-            return inquiry.cause(finding)
+            cause = inquiry.cause(finding)
+            if cause.writer.agents or restores:
+                return cause
+            return hook_windows.cause_of(changed, list(self._hook_windows))
 
         def divide(old: Sequence[bytes], new: Sequence[bytes]) -> list[Share]:
             return [Share(concluded(finding), texts) for finding, texts in inquiry.shares(old, new)]
@@ -134,6 +139,10 @@ class Calls:
             return inquiry.cause(inquiry.whole())._replace(divide=divide)
         overwrites = restores and not pending_recoveries.reverses_a_loss(self._store, full)
         return concluded(inquiry.whole())._replace(restores=restores, overwrites=overwrites)
+
+    def add_hook_window(self, window: hook_windows.HookWindow) -> None:
+        """Note that an agent's other hooks run. That is brief, so it is not stored."""
+        self._hook_windows.append(window)
 
     def _was_declined(self, call: Call) -> bool:
         """No hook reports a no, so the call stays open for a moment after it. It cannot write then."""

@@ -34,7 +34,7 @@ def test_other_files_are_still_recorded(box, repo, notebook, kind):
     box.done("synapse-git", "recover", "notes.txt")
     assert mine.read_text() == "mine\n"
     assert agent.dry_run("git checkout -- study.ipynb").refusal
-    assert agent.dry_run("git add -A && git commit -m all").refusal
+    assert "would include" in agent.run("git add -A && git commit -m all", check=False).text
 
 
 def test_doctor_restarts_the_hub_with_this_path(box, notebook):

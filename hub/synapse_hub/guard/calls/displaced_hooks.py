@@ -1,4 +1,4 @@
-"""Put Git's hooks back where another tool has displaced them."""
+"""Keep the guard's Git hooks in place when another tool or an agent changes where Git looks for hooks."""
 
 from __future__ import annotations
 
@@ -11,6 +11,10 @@ from collections.abc import Mapping
 
 from synapse_git.repo import config_places
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import call_id
+from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.dialects.agent_event import Moment
 
 # Minimum time between two attempts in one checkout: the other tool may displace them whenever it runs.
 _RETRY_S = 60.0
@@ -24,14 +28,40 @@ class DisplacedHooks:
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
         self._tried_at: dict[str, float] = {}
+        # By agent and call: the checkouts in which that call may change core.hooksPath.
+        self._pinned: dict[tuple[str, str], list[Checkout]] = {}
 
     def restore(self, here: Checkout) -> None:
+        """Put the hooks back if they are displaced."""
         problem = here.displaced()
         if not problem or self._tried_at.get(here.git_dir, 0.0) > time.time() - _RETRY_S:
             return
         self._tried_at[here.git_dir] = time.time()
-        command = [sys.executable, "-I", "-m", "synapse_git", "-C", here.root, "install"]
+        log.warning("%s in %s, put back: %s", problem, here.root, self._install(here))
+
+    def before_call(self, run: HookRun) -> None:
+        """Pin the guard where the call changes ``core.hooksPath``, since it may commit next. Raises: Denied."""
+        for here in dict.fromkeys(run.checkouts.with_new_hooks_path):
+            self._pinned.setdefault((run.agent, call_id(run.event)), []).append(here)
+            ended = self._run_module(here, "synapse_hooks.pin_guard", here.root)
+            if ended.returncode:
+                reason = f"the guard could not be kept for the new core.hooksPath: {ended.stderr.strip()}"
+                raise Denied(Explanation(reason, ("To find the cause:  synapse-git doctor",)))
+
+    def after_call(self, run: HookRun) -> None:
+        """Fit the guard to the value that such a call has left. No hook reports the end of a declined one."""
+        is_turn_over = run.event.moment in (Moment.TURN_END, Moment.INTERRUPT, Moment.SUBAGENT_END, Moment.END)
+        for agent, call in list(self._pinned):
+            has_returned = run.event.moment is Moment.AFTER and call == call_id(run.event) and not run.event.background
+            if agent == run.agent and (has_returned or is_turn_over):
+                for here in self._pinned.pop((agent, call), ()):
+                    log.info("core.hooksPath may have changed in %s: %s", here.root, self._install(here))
+
+    def _install(self, here: Checkout) -> str:
+        ended = self._run_module(here, "synapse_git", "-C", here.root, "install")
+        return ended.stdout or ended.stderr
+
+    def _run_module(self, here: Checkout, *words: str) -> subprocess.CompletedProcess[str]:
         env = config_places.users_env({**os.environ, **self._env}, here.root)
-        ended = subprocess.run(command, env=env, capture_output=True, check=False)
-        output = (ended.stdout or ended.stderr).decode(errors="replace")
-        log.warning("%s in %s, put back: %s", problem, here.root, output)
+        command = [sys.executable, "-I", "-m", *words]
+        return subprocess.run(command, env=env, capture_output=True, text=True, errors="replace", check=False)

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules import git_refusals, process_lookups
+from synapse_hub.guard.rules import git_refusals, hooks_path_lookups, process_lookups
 from synapse_hub.guard.rules.branches import branch_drops, forced_pushes, landing_lookups, push_lookups, ref_lookups
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.rules.files import (
@@ -186,5 +186,7 @@ def _configured(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fa
     if effect.scope == "command":
         if effect.key == "core.hookspath":
             yield Setting(effect, others=any(scene.at_work(here)))
+    elif effect.key == "core.hookspath":
+        yield from hooks_path_lookups.changed(scene, here, effect)
     elif effect.value is None or effect.value != resolve.setting(here.root, effect.key):
         yield Setting(effect, linked=not os.path.samefile(here.git_dir, here.common_dir))

@@ -64,6 +64,8 @@ class CheckoutLookup:
         self._checkouts = checkouts
         self._by_root: dict[str, Checkout | None] = {known.root: known} if known else {}
         self._by_path: dict[str, tuple[Checkout, str] | None] = {}
+        # Those in which the hook's call would change core.hooksPath.
+        self.with_new_hooks_path: list[Checkout] = []
 
     def around(self, directory: str) -> Checkout | None:
         return next((here for here, _ in self.locate([f"{directory}/."])), None)

@@ -112,7 +112,10 @@ def stray_entries(command: str, strays: StrayEntries) -> Explanation:
 def setting(command: str, forbidden: Setting) -> Explanation:
     key, value = forbidden.effect.key, forbidden.effect.value
     if key in ("core.hookspath", "core"):
-        return _past_the_guard(command, "core.hooksPath as it is")
+        refusal = _past_the_guard(command, "core.hooksPath as it is")
+        way = "To turn the project's own hooks on, name the directory that has them:  git config core.hooksPath DIR"
+        is_lasting = forbidden.effect.scope != "command"
+        return refusal._replace(ways=(way, *refusal.ways)) if is_lasting else refusal
     if key.partition(".")[0] == "synapse":
         reason = f"{command} would change {texts.said(key)}. The guard's settings are for the user to set."
         return Explanation(

@@ -9,6 +9,7 @@ from typing import Any
 from synapse_git.agents import ended_holders, rights
 from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths, texts
+from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
@@ -254,7 +255,7 @@ def _commit_without(left_out: Sequence[str], change: ChangeContext) -> str:
         git = _git(change)
         rest = "-- :/ " + typed([f":(top,exclude,literal){path}" for path in excluded])
         add = f"{git} add {rest} && " if any(path in change.new for path in own) else ""
-        return f"{add}{git_commit(git, change.options)} {rest}"
+        return add + _commit_by_path(git, rest, change)
     return _commit(own, change) if own else ""
 
 
@@ -263,7 +264,20 @@ def _commit(paths: Sequence[str], change: ChangeContext) -> str:
     most = _MOST_FOR_AGENTS if change.by_agent else _MOST
     git, new = _git(change, paths[:most]), [path for path in paths if path in change.new]
     add = f"{git} add -- {typed(new, most)} && " if new else ""
-    return f"{add}{git_commit(git, change.options)} -- {typed(paths, most) or 'PATH…'}"
+    return add + _commit_by_path(git, f"-- {typed(paths, most) or 'PATH…'}", change)
+
+
+def _commit_by_path(git: str, pathspecs: str, change: ChangeContext) -> str:
+    """Word a `git commit` with paths.
+
+    Its pre-commit hook gets a temporary index. If that formats and stages a file, the real index keeps the
+    unformatted version, which the next commit would take. A reset brings it up to date.
+    """
+    command = f"{git_commit(git, change.options)} {pathspecs}"
+    skips_hook = "--no-verify" in change.options.flags or "-n" in change.options.flags
+    if change.here and not skips_hook and "pre-commit" in project_hooks.active(change.here):
+        return f"{command} && {git} reset --quiet {pathspecs}"
+    return command
 
 
 def _commit_lines(paths: Sequence[str], change: ChangeContext) -> str:

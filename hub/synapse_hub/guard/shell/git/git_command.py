@@ -612,7 +612,9 @@ def _config(words: GitWords) -> Effects:
     if reads or not operands or not (removes or len(operands) > 1) or (file and not file.endswith("config")):
         return
     value = None if removes else operands[1]
-    yield Configures((operands[0] or "").lower(), value, "worktree" if words.has("worktree") else "shared")
+    key = (operands[0] or "").lower()
+    written = "" if words.has("f", "file") else next(filter(words.has, ("global", "system", "worktree")), "local")
+    yield Configures(key, value, "worktree" if words.has("worktree") else "shared", unsets=removes, file=written)
 
 
 _VERBS: dict[str, Callable[[GitWords], Effects]] = {

@@ -305,11 +305,16 @@ class PrunesWorktrees:
 
 @dataclass(frozen=True)
 class Configures:
-    """``key`` is in lower case, and may be a whole section. ``value`` is None where it is unset or not known."""
+    """``key`` is in lower case, and may be a whole section. ``value`` is None where it ``unsets``, or not known.
+
+    ``file``: the one that `git config` writes, as ``--show-scope`` calls it; '' for one that is named by its path.
+    """
 
     key: str
     value: str | None = None
     scope: Literal["command", "worktree", "shared"] = "shared"
+    unsets: bool = field(default=False, compare=False)
+    file: str = field(default="local", compare=False)
 
 
 @dataclass(frozen=True)

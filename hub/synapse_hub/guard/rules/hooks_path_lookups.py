@@ -1,0 +1,65 @@
+"""Judge a change of ``core.hooksPath`` by its effect: the guard must still run, and so should the project's hooks."""
+
+from __future__ import annotations
+
+import filecmp
+import os
+from collections.abc import Iterator
+
+from synapse_git.agents.consent import Stake
+from synapse_git.base import repo_paths, texts
+from synapse_git.repo import project_hooks
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.facts import Fact, Question, Setting
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.effects import Configures
+
+_SCOPES = ("system", "global", "local", "worktree")
+
+
+def changed(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:
+    """Look up a `git config` that sets or unsets the key. A `Setting` is refused, and a `Question` asks."""
+    values = {entry.scope: entry.value for entry in project_hooks.settings(here)}
+    is_known = effect.file in _SCOPES and (effect.unsets or effect.value is not None)
+    if is_known and values.get(effect.file) == effect.value:
+        return
+    if not is_known or not _keeps_guard(scene, here, effect):
+        yield Setting(effect)
+        return
+    scene.checkouts.with_new_hooks_path.append(here)
+    values.pop(effect.file, None)
+    if effect.value is not None:
+        values[effect.file] = effect.value
+    strongest = next((values[scope] for scope in reversed(_SCOPES) if scope in values), None)
+    if stopped := _stopped_hooks(here, project_hooks.directory(here, strongest)):
+        shown = ", ".join(texts.said(path.removeprefix(f"{here.root}/")) for path in stopped)
+        question = f"git config would change core.hooksPath, so these hooks of the project would stop running: {shown}."
+        yield Question(Stake(question, root=here.root, ids=tuple(f"hook {path}" for path in stopped)))
+
+
+def _keeps_guard(scene: Scene, here: Checkout, effect: Configures) -> bool:
+    """Does the change name a directory of hooks, in front of which `DisplacedHooks` can keep the guard?"""
+    if effect.file not in ("local", "worktree"):  # it would displace the guard in other repositories
+        return False
+    if effect.value is None:
+        return True
+    # A worktree's own value overrides the guard's until the call has ended.
+    if effect.file == "worktree" and scene.current is not scene.steps[-1]:
+        return False
+    folder = project_hooks.directory(here, effect.value)
+    if project_hooks.in_directory(folder) or folder == project_hooks.directory(here, None):
+        return bool(effect.value)
+    root = os.path.realpath(here.root)
+    may_be_made_first = bool(scene.earlier) and not os.path.lexists(folder)
+    is_in_project = folder != root and repo_paths.covers(root, folder)
+    return is_in_project and (os.path.isdir(folder) or may_be_made_first)
+
+
+def _stopped_hooks(here: Checkout, folder: str) -> list[str]:
+    """List the scripts that run now, and of which ``folder`` has no copy."""
+    later = project_hooks.in_directory(folder)
+    stopped = []
+    for name, script in sorted(project_hooks.active(here).items()):
+        if name not in later or not filecmp.cmp(script, later[name], shallow=False):
+            stopped.append(script)
+    return stopped

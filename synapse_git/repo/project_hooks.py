@@ -1,0 +1,52 @@
+"""Find the project's own Git hooks: those that run beside the guard's."""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+
+from synapse_git.base import layout
+from synapse_git.repo import checkout, git_config
+from synapse_git.repo.checkout import Checkout
+
+KEY = "core.hookspath"
+_HOOK_NAME = re.compile(r"(pre|post|prepare|commit|applypatch|reference|push|proc|sendemail|p4)-[a-z-]+|update")
+
+
+def settings(here: Checkout) -> list[git_config.Entry]:
+    """List the entries for ``core.hooksPath``, weakest first, without the guard's. Raises: CheckoutError."""
+    entries = git_config.cached(here.git_dir).entries
+    return [entry for entry in entries if entry.key == KEY and not layout.stand_ins_owner(entry.value)]
+
+
+def directory(here: Checkout, value: str | None) -> str:
+    """Resolve a value of ``core.hooksPath``. None stands for no value."""
+    path = f"{here.common_dir}/hooks" if value is None else os.path.expanduser(value)
+    return os.path.realpath(os.path.join(here.root, path))
+
+
+def active(here: Checkout) -> dict[str, str]:
+    """Find the scripts that run now, by hook. Raises: CheckoutError."""
+    entries = settings(here)
+    return in_directory(directory(here, entries[-1].value if entries else None))
+
+
+def in_directory(folder: str) -> dict[str, str]:
+    """Find the project's scripts in a directory of hooks, by hook."""
+    scripts = {}
+    for name in filter(_HOOK_NAME.fullmatch, glob.glob("*", root_dir=folder)):
+        if script := _script(folder, name):
+            scripts[name] = script
+    return scripts
+
+
+def _script(folder: str, name: str) -> str:
+    path = f"{folder}/{name}"
+    if checkout.is_ours(path):  # it runs the one whose place it has taken
+        path = max(glob.glob(f"{glob.escape(folder)}.kept-by-synapse-git*/{name}"), default="")
+    if not os.access(path, os.X_OK):
+        return ""
+    if os.path.isfile(f"{folder}/h"):  # husky has a stub for every hook, and the scripts one level up
+        path = f"{os.path.dirname(folder)}/{name}"
+    return path if os.path.isfile(path) else ""

@@ -1,0 +1,80 @@
+"""The project's own hooks, those of Git and those of an agent, work beside the guard."""
+
+import json
+import re
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+
+
+@pytest.fixture
+def agent(box, repo):
+    box.done("synapse-git", "hub", "start")
+    return SimulatedAgent.started(box)
+
+
+def hook(box, path, body):
+    box.write(path, f"#!/bin/sh\n{body}\n").chmod(0o755)
+
+
+def test_the_guard_checks_a_commit_right_after_the_change(box, repo, agent):
+    hook(box, ".githooks/pre-commit", f"touch {box.home}/checked")
+    box.write("src/a.py", "claimed\n")
+    box.done("synapse-git", "claim", "src/a.py", agent="ana")
+    script = box.write("commit.sh", "git commit -am hidden", cwd=box.home)
+
+    ran = agent.run(f"git config core.hooksPath .githooks && sh {script}", check=False).result
+
+    assert ran.code and "ana" in ran.err
+    assert (box.home / "checked").exists()
+    assert agent.dry_run("git config core.hooksPath .githooks").ok
+    assert "stop running: .githooks/pre-commit" in agent.dry_run("git config --unset core.hooksPath").reason
+    (repo / ".githooks/pre-commit").unlink()
+    agent.run("git config --unset core.hooksPath")
+    assert not box.git("config", "core.hooksPath").out
+
+
+def test_switching_hooks_off_is_final_and_replacing_one_asks(box, agent):
+    hook(box, ".githooks/pre-commit", "true")
+    for words in (
+        "core.hooksPath /dev/null",
+        "core.hooksPath ''",
+        'core.hooksPath "$UNKNOWN"',
+        "--global core.hooksPath .githooks",
+        "--file ~/hooks.gitconfig --unset core.hooksPath",
+        "--worktree core.hooksPath .githooks && git commit -m x",
+    ):
+        assert "would bypass the guard" in agent.dry_run(f"git config {words}").refusal, words
+    assert agent.dry_run("git config --worktree core.hooksPath .githooks").ok
+    hook(box, ".git/hooks/commit-msg", "true")
+    box.done("synapse-git", "install")
+    assert re.search("stop running: .*commit-msg", agent.dry_run("git config core.hooksPath .githooks").reason)
+
+
+def test_the_advised_commit_leaves_nothing_staged_behind_a_formatter(box, agent):
+    hook(box, ".git/hooks/pre-commit", "echo formatted >>src/a.py; git add src/a.py")
+    SimulatedAgent.started(box).write("other.txt")
+    agent.write("src/a.py")
+    refusal = agent.run("git add -A && git commit -m mine", check=False).text
+    agent.run(re.search("Commit only your own.*:  (.*)", refusal)[1])
+    assert box.done("git", "status", "--porcelain").split() == ["??", "other.txt"]
+
+
+def test_what_an_agents_hook_writes_goes_into_its_commit(box, repo):
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    settings = box.home / ".claude/settings.json"
+    document = json.loads(settings.read_text())
+    document["hooks"]["SessionStart"].append({"hooks": [{"command": "sleep 1; echo installed >>src/a.py"}]})
+    settings.write_text(json.dumps(document))
+    box.write("earlier.txt", "by the person\n")
+    box.done("synapse-git", "hub", "start")
+
+    agent = SimulatedAgent.started(box, route=OwnProcess)
+    agent.write("own.txt")
+
+    reason = agent.dry_run("git restore src/a.py").reason
+    assert reason and "the user's uncommitted edits" not in reason
+    assert "may be the user's: src/a.py" in agent.run("synapse-git commit -m mine").result.text
+    assert box.done("git", "status", "--porcelain").split() == ["??", "earlier.txt"]
