@@ -1,8 +1,12 @@
 """A filter that the hub cannot run costs only its own files, and `doctor` names each cure."""
 
+import sys
+from pathlib import Path
+
 import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support import systemd
 
 
 def faults(box):
@@ -34,6 +38,10 @@ def test_other_files_are_still_recorded(box, repo, notebook, kind):
     box.done("synapse-git", "recover", "notes.txt")
     assert mine.read_text() == "mine\n"
     assert agent.dry_run("git checkout -- study.ipynb").refusal
+
+
+def test_a_sweeping_commit_is_still_refused(box, notebook):
+    agent = SimulatedAgent.started(box)
     assert "would include" in agent.run("git add -A && git commit -m all", check=False).text
 
 
@@ -41,6 +49,17 @@ def test_doctor_restarts_the_hub_with_this_path(box, notebook):
     (fault,) = faults(box)
     assert "filter strip" in fault["what"]
     box.done("sh", "-c", fault["fix"])
+
+
+@pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")
+def test_a_service_keeps_that_path(box, notebook):
+    systemd.provide(box)
+    filters = f"{box.home}/filters"
+    earlier = {"PATH": box.env["PATH"].replace(f"{filters}:", "")}
+    unit = Path(box.run("synapse-git", "hub", "install-service", "--json", env=earlier).json()["file"])
+    assert filters not in unit.read_text()
+    box.done("synapse-git", "doctor", "--fix")
+    assert filters in unit.read_text()
 
 
 def test_doctor_fails_where_git_cannot_compare_files(box, repo):

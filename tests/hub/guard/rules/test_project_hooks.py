@@ -55,7 +55,7 @@ def test_switching_hooks_off_is_final_and_replacing_one_asks(box, agent):
 
 def test_the_advised_commit_leaves_nothing_staged_behind_a_formatter(box, agent):
     hook(box, ".git/hooks/pre-commit", "echo formatted >>src/a.py; git add src/a.py")
-    SimulatedAgent.started(box).write("other.txt")
+    box.write("other.txt", "by the person\n")
     agent.write("src/a.py")
     refusal = agent.run("git add -A && git commit -m mine", check=False).text
     agent.run(re.search("Commit only your own.*:  (.*)", refusal)[1])
