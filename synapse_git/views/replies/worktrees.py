@@ -50,7 +50,10 @@ class Conflict(Struct, frozen=True, kw_only=True):
 
 
 class Registered(Struct, frozen=True, kw_only=True):
-    """A worktree that the hub knows. ``worktree``: its id. ``layers``: what checks the work in it."""
+    """A worktree that the hub knows. ``worktree``: its id. ``layers``: what checks the work in it.
+
+    ``away``: the agents that hold nothing there and work elsewhere now, with the Unix time of their last visit.
+    """
 
     worktree: str
     root: WirePath
@@ -62,6 +65,7 @@ class Registered(Struct, frozen=True, kw_only=True):
     watch: Watch
     foreign_edits: Sequence[ForeignEdit] = ()
     conflicts: Sequence[Conflict] = ()
+    away: dict[str, float] = field(default_factory=dict)
 
 
 class RunningWait(Wait, frozen=True, kw_only=True):

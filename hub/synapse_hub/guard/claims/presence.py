@@ -40,6 +40,11 @@ class Presence:
 
         return self._loop.wait(is_active())
 
+    def note_home(self, agent: str, home: Checkout) -> None:
+        """``home`` has the agent's working directory now."""
+        tree = home.tree()
+        self._loop.post(lambda: self._services.checkouts.note_home(agent, tree))
+
     def wrote(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
         def note(activity: Activity, now: float) -> None:
             for path in paths:
