@@ -38,6 +38,10 @@ class Changed(OSError):
         super().__init__(errno.EBUSY, why)
 
 
+class Rescued(Changed):
+    """Two saves have crossed, and one of them is kept under the name that the message gives."""
+
+
 class Snapshot(NamedTuple):
     """What stands at a path. ``mode``: as `stat` has it, 0 for nothing or a directory. ``blob``: its content's id."""
 
@@ -112,7 +116,7 @@ class Replacer(ExitStack):
                 raise Changed
         finally:
             if rescued := _remove_drafts(step):
-                raise Changed(f"somebody saved it meanwhile, and one of the versions is now in {rescued}")
+                raise Rescued(f"somebody saved it meanwhile, and one of the versions is now in {rescued}")
 
     def _record(self, step: _Step) -> None:
         if self._log is None:

@@ -7,7 +7,8 @@ from collections.abc import Collection, Sequence
 
 from synapse_git.agents import agent_names
 from synapse_git.base.claim_kinds import ClaimKind
-from synapse_git.repo import checkout
+from synapse_git.history.storage import landing_journal
+from synapse_git.repo import checkout, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
@@ -67,6 +68,9 @@ class MoveNotices:
         """Git has changed ``paths`` without asking a hook. Log that for the claimed ones, which tells their holders."""
         if is_landing(self._services, here):
             return
+        # `land` has checked the files into which it merges, and tells their holders itself.
+        landed = landing_journal.planned_paths(here.git_dir, refs.head(here.git_dir))
+        paths = set(paths).difference(map(here.spell, landed))
         question = Question("", here.namespace(), here.tree(), action.value)
         present = {claim.owner for claim in self._services.claims.in_worktree(here.tree())}
         present.update(self._sessions.in_checkout(here.root))
