@@ -162,10 +162,11 @@ def _obstacle(invocation: Invocation, branch: Branch, destination: Destination) 
     main = destination.main()
     try:
         destination.check_branch(branch)
-        paths = branches.changes(invocation.checkout, "--merge-base", main.commit, branch.commit)
-        destination.check_paths(main, [*paths], people_in(invocation, branch.root))
+        base = merged_branches.merged_part(invocation.checkout.common_dir, branch.commit, main.commit).last
+        paths = branches.changes(invocation.checkout, base, branch.commit)
+        destination.check_paths(main, [*paths], people_in(invocation, branch.root), branch.commit, base)
     except NotLanded as failure:
         return failure.detail
-    except git.GitFailed:  # no single merge base
+    except git.GitFailed:  # no merge base
         return ""
     return ""

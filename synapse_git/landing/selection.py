@@ -32,6 +32,17 @@ def find(known: dict[str, Branch], name: str, directory: str) -> Branch | None:
     return fitting[0] if len(fitting) == 1 else None
 
 
+def pulling_branch(here: Checkout, known: dict[str, Branch], name: str) -> Branch | None:
+    """The branch of this checkout, if ``name`` is its upstream on a remote. A local branch of that name comes first."""
+    if name in known:
+        return None
+    current = known.get(heads.read(here, here.root, here.git_dir).ref.removeprefix("refs/heads/"))
+    if current is None or not current.upstream.startswith("refs/remotes/"):
+        return None
+    is_named = current.upstream in (name, f"refs/{name}", f"refs/remotes/{name}")
+    return current if is_named or name.lower() in ("@{u}", "@{upstream}") else None
+
+
 def own_branch(here: Checkout, known: dict[str, Branch], main: str) -> str:
     """The name of the branch in the current worktree. Raises: UsageError, if that is main or has no commit."""
     head = heads.read(here, here.root, here.git_dir)

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import click
 
 from synapse_git.base import durations
-from synapse_git.base.errors import Refused, SynapseError, UsageError
-from synapse_git.cli.common import path_display, typos
+from synapse_git.base.errors import CheckoutError, Refused, SynapseError, UsageError
+from synapse_git.cli.common import output, path_display, typos
 from synapse_git.client import hub_client
+from synapse_git.landing.destinations import killed_landings
 
 
 def text(given: str) -> str:
@@ -95,6 +97,9 @@ class Command(click.Command):
         self.params += EVERYWHERE
 
     def invoke(self, ctx: click.Context) -> Any:
+        with suppress(CheckoutError):  # a command that needs the directory says so itself
+            if warning := killed_landings.resolve_around(ctx.obj.directory, ctx.obj.env):
+                output.message(f"warning: {warning}")
         try:
             return super().invoke(ctx)
         except Refused as refusal:

@@ -22,7 +22,7 @@ from synapse_git.landing.stages import permission, remarks
 from synapse_git.landing.stages.approval import LandingApproval
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destinations
-from synapse_git.repo import guard_settings, mainlines, remotes, settings
+from synapse_git.repo import git, guard_settings, mainlines, remotes, settings
 from synapse_git.repo.checkout import Checkout
 
 
@@ -61,23 +61,29 @@ def land(
     remote's main and pushes the branch instead. A branch that fails is restored, and its agent is told. You can
     name a branch by its worktree's path. The exit status is 1 if a branch did not land.
 
+    Uncommitted lines in main's checkout stay in place, if they merge cleanly with what lands. Name the current
+    branch's upstream to bring in what was last fetched in the same way. That runs no tests, and pushes nothing.
+
     \b
       synapse-git land                  # the branch of this worktree
       synapse-git land --pr             # test it, push it, open a pull request
       synapse-git land login search     # these, in this order
+      synapse-git land origin/main      # pull beneath uncommitted work
       synapse-git land --all --dry-run  # what would land, in which order
       synapse-git land --all --remove   # land all that are finished, and clean up
     """
-    if merge and squash:
-        raise UsageError("--merge and --squash cannot be used together")
-    if everything and names:
-        raise UsageError("--all cannot be used with branch names")
+    _check_combinations(names, everything=everything, merge=merge, squash=squash)
     here = context.checkout
     for warning in guard_settings.of(here).warnings:  # it refuses invalid settings
         output.message(warning)
     by_pr = _defaults_to_pr(here) if pr is None else pr
     first_checkout.locate(context)
     known = branches.read(here)
+    if local := _pulling_branch(context, known, names):
+        if any((names[1:], pr, merge, squash, into, draft, title, body_file, remove)):
+            alone = f"synapse-git land {texts.shell(local.upstream.removeprefix('refs/remotes/'))}"
+            raise UsageError(f"an upstream lands alone, as pull.rebase and pull.ff say. Run: {alone}")
+        return _land_upstream(context, local, dry_run=dry_run)
     if not by_pr and (draft or title is not None or body_file is not None):
         raise UsageError("--draft, --title and --body-file are for a pull request. Add --pr")
     if (everything or len(names) > 1) and (title is not None or body_file is not None):
@@ -113,6 +119,35 @@ def land(
     else:
         land_report.closing_lines(outcomes, notes, base.name, by_pr=by_pr, with_summary=everything and not dry_run)
     return EXIT_REFUSED if any(outcome.status is Status.FAILED for outcome in outcomes) else 0
+
+
+def _check_combinations(names: tuple[str, ...], *, everything: bool, merge: bool, squash: bool) -> None:
+    if merge and squash:
+        raise UsageError("--merge and --squash cannot be used together")
+    if everything and names:
+        raise UsageError("--all cannot be used with branch names")
+
+
+def _pulling_branch(context: Context, known: dict[str, Branch], names: tuple[str, ...]) -> Branch | None:
+    """The current branch, if one of ``names`` is its upstream. Raises: UsageError, for another remote branch."""
+    here = context.checkout
+    for name in names:
+        if local := selection.pulling_branch(here, known, name):
+            return local
+        if not selection.find(known, name, context.directory) and git.commit_id(here.root, f"refs/remotes/{name}"):
+            raise UsageError(
+                f"{repo_paths.show(name)} is no local branch, nor the upstream of the current one. See: git branch -vv"
+            )
+    return None
+
+
+def _land_upstream(context: Context, local: Branch, *, dry_run: bool) -> int:
+    invocation = land_report.invocation(context)
+    outcome = turn.land_upstream(invocation, local, dry_run=dry_run)
+    invocation.reporter.outcome(outcome)
+    if context.json:
+        output.structure({"main": local.name, "branches": [land_report.document(outcome)], "notes": []})
+    return EXIT_REFUSED if outcome.status is Status.FAILED else 0
 
 
 def _defaults_to_pr(here: Checkout) -> bool:

@@ -18,18 +18,22 @@ from synapse_git.landing.stages import combine, partial_checkout, partial_revert
 from synapse_git.landing.stages.checks import check_main
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
-from synapse_git.landing.stages.people import people_in, tell
-from synapse_git.repo import mainlines
+from synapse_git.landing.stages.people import people_in, record_changes, tell, with_owners
+from synapse_git.repo import checkout, mainlines
 
 
 class LocalMain:
-    """It is the same for all branches, and so is its own `Destinations`. ``is_named``: by ``--into``."""
+    """It is the same for all branches, and so is its own `Destinations`. ``is_named``: by ``--into``.
+
+    ``is_pull``: what lands is the branch's own upstream.
+    """
 
     by_pr = False
     notes = ()
     is_inferred = False
 
-    def __init__(self, invocation: Invocation, name: str, *, is_named: bool) -> None:
+    def __init__(self, invocation: Invocation, name: str, *, is_named: bool, is_pull: bool = False) -> None:
+        self._is_pull = is_pull
         self._invocation = invocation
         self._here = invocation.checkout
         self._is_named = is_named
@@ -65,42 +69,78 @@ class LocalMain:
             return Method.MERGE
         return wanted
 
-    def check_paths(self, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
-        check_main(self._invocation, main, paths, people)
+    def check_paths(
+        self, main: Branch, paths: Sequence[str], people: Sequence[str], commit: str, base: str = ""
+    ) -> None:
+        check_main(self._invocation, main, paths, people, commit, base)
 
     def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:
         with uninterrupted():
-            if not self._move(candidate, steps):
+            branch, main = candidate.branch, self.main()
+            if main.commit != candidate.main.commit:
+                return False
+            edited = check_main(self._invocation, main, [*candidate.changes], candidate.people, candidate.commit)
+            if edited or self._is_rebased(candidate):
+                has_moved = self._move_beneath(candidate._replace(main=main), edited, steps, outcome)
+            else:
+                has_moved = self._fast_forward(candidate._replace(main=main), steps)
+            if not has_moved:
                 return False
             outcome.status, outcome.commit = Status.LANDED, candidate.commit
-            with suppress(SynapseError):  # it has landed, whatever fails now
-                self._announce(candidate)
             with suppress(CheckoutError):
-                branch, main = candidate.branch, candidate.main
                 if main.root:
                     outcome.notes += submodules.follow(self._here, steps, main.root, main.commit)
                 outcome.notes += remarks.on_landed(self._invocation, branch, main, candidate.changes, outcome)
         return True
 
-    def _move(self, candidate: Candidate, steps: Steps) -> bool:
-        """False if main is no longer where it was. Raises: NotLanded."""
-        main = self.main()
-        if main.commit != candidate.main.commit:
-            return False
-        if self._invocation.test_command:
-            self.check_paths(main, [*candidate.changes], candidate.people)
+    def _is_rebased(self, candidate: Candidate) -> bool:
+        return self._is_pull and branches.count(self._here, candidate.main.commit, f"^{candidate.commit}") > 0
+
+    def _fast_forward(self, candidate: Candidate, steps: Steps) -> bool:
+        """Have Git move main. False if main is no longer where it was. Raises: NotLanded."""
+        main = candidate.main
         done = move_main.fast_forward(self._here, steps, main, candidate.commit)
-        if done.ok or self.main() != main:
-            return done.ok
+        if done.ok:
+            self._announce(candidate, ())
+            return True
+        if self.main() != main:
+            return False
         fix = main.root and partial_checkout.put_back(self._here, steps, main.root, main.commit, candidate.commit)
         raise NotLanded(Reason.GIT, f"Git could not move {main.shown}", fix, output=done.errors)
 
-    def _announce(self, candidate: Candidate) -> None:
+    def _move_beneath(self, candidate: Candidate, edited: Sequence[str], steps: Steps, outcome: Outcome) -> bool:
+        """Move main beneath the work in ``edited``. False if the checkout has changed meanwhile. Raises: NotLanded."""
+        from synapse_git.history.storage import landing_journal
+        from synapse_git.landing.destinations import move_beneath  # loads pygit2
+
+        main = candidate.main
+        kept = with_owners(self._invocation, main.root, edited)  # which also records and copies that work
+        # In Git's own words, which readers of the reflog understand.
+        if self._is_rebased(candidate):
+            message = f"pull --rebase (finish): {main.ref} onto {candidate.branch.commit}"
+        else:
+            message = f"merge {candidate.commit}: Fast-forward"
+        if not move_beneath.move(steps, main, candidate.commit, edited, message):
+            return False
+        self._announce(candidate, edited)
+        record_changes(self._invocation, main.root)
+        with suppress(OSError):
+            landing_journal.delete_finished(checkout.at(main.root))
+        move_beneath.run_post_merge(steps, main)
+        if edited:
+            outcome.notes.append(f"uncommitted work stays on top, untested with it. Read again before writing: {kept}")
+        return True
+
+    def _announce(self, candidate: Candidate, edited: Sequence[str]) -> None:
         branch, main = candidate.branch, candidate.main
         headline = f"{branch.shown} has landed on {main.shown}"
         names = texts.few([*map(repo_paths.show, candidate.changes)], 10) or "no file"
         text = f"{headline}\nThat changed {names} in {repo_paths.show(main.root)}."
-        tell(self._invocation, people_in(self._invocation, main.root), text)
+        if edited:
+            merged = texts.few([*map(repo_paths.show, edited)], 30)
+            text += f" All uncommitted lines are kept. Read {merged} again before you write there."
+        with suppress(SynapseError):  # it has landed, whatever fails now
+            tell(self._invocation, people_in(self._invocation, main.root), text)
         if candidate.commit != branch.commit:
             text = f"{headline}\nIts worktree now has the changes of {main.shown} too."
             tell(self._invocation, candidate.people, text)

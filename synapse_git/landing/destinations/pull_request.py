@@ -147,7 +147,9 @@ class PullRequest:
         held_commits.check_remote_branches(self._here, branch, main, target.name, self._view)
         return wanted
 
-    def check_paths(self, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
+    def check_paths(
+        self, main: Branch, paths: Sequence[str], people: Sequence[str], commit: str, base: str = ""
+    ) -> None:
         """No checkout of main changes."""
 
     def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:  # noqa: ARG002

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import subprocess
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import IO, NamedTuple
 
 from synapse_git.base import texts
@@ -71,6 +71,19 @@ class Steps:
             )
             printed.seek(0)
             return Done(status == 0, printed.read(), last_lines(errors))
+
+    def start_git(self, directory: str, arguments: Sequence[str], error_file: str) -> subprocess.Popen[bytes]:
+        """Start a Git with pipes for its input and output. The shell around it holds the lock as its error output."""
+        script = 'errors=$1; shift; ("$@" 2>"$errors"); exit $?'
+        return subprocess.Popen(
+            ["/bin/sh", "-c", script, "sh", error_file, git.program(self.env), *arguments],
+            cwd=directory,
+            env=self.env,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self._lock,
+            start_new_session=True,
+        )
 
 
 def without_location(env: Mapping[str, str]) -> dict[str, str]:

@@ -10,6 +10,7 @@ from synapse_git.agents.consent import Stake, Topic
 from synapse_git.base.errors import Refused
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded
 from synapse_git.landing.stages import landing_question, permission
 from synapse_git.landing.stages.destination import Destinations
 from synapse_git.landing.stages.people import people_in
@@ -30,6 +31,20 @@ def applicant(invocation: Invocation) -> Iterator[permission.Applicant]:
     store = opening.open_store(caller.env, here)
     with closing(store) if store else nullcontext():
         yield permission.Applicant(caller.agent, works_in, caller.hub, store)
+
+
+def require_for_pull(invocation: Invocation, reason: str, ids: tuple[str, ...]) -> None:
+    """Raise Refused if an agent takes the upstream without an approval of ``ids``."""
+    caller = invocation.caller
+    if not agent_names.by_agent(caller.env):
+        return
+    call = process_calls.own(caller.hub, caller.agent)
+    stake = Stake(landing_question.text("synapse-git land", reason), Topic.BRANCH, ids=ids)
+    if not pending_calls.has_yes(caller.hub, call, stake):
+        fix = pending_calls.refuse_running(caller.hub, call, [stake])
+        raise Refused(
+            {"reason": "NOT_AUTHORISED", "detail": f"this landing needs the user's yes: {reason}", "fix": fix}
+        )
 
 
 class LandingApproval:
@@ -54,8 +69,11 @@ class LandingApproval:
             of_inherited, inherited = permission.against_inherited(
                 self._here, meant, lambda branch: destinations.plan(branch).main(), agent
             )
-        if not self._is_approved():
-            raise self._refusal(permission.joined([reason, of_inherited]), meant, inherited)
+        if self._is_approved():
+            return
+        if chosen and all(self._must_fail(branch, destinations) for branch in chosen):
+            return  # `check_branch` reports why
+        raise self._refusal(permission.joined([reason, of_inherited]), meant, inherited)
 
     def check_branch(self, branch: Branch, main: Branch) -> None:
         """Check again with the very commit that will land. The branch may have grown since the question."""
@@ -71,7 +89,24 @@ class LandingApproval:
     ) -> None:
         """For this ``reason``, landing ``branch`` and the ``inherited`` commits on ``main`` needs an approval."""
         if not self._is_approved(inherited) or self._has_unseen_commits(branch, main):
+            self._check_can_land(branch, main)
             raise self._refusal(reason, [branch], inherited, other_way)
+
+    def _must_fail(self, branch: Branch, destinations: Destinations) -> bool:
+        if self._request.pull_request:
+            return False
+        try:
+            self._check_can_land(branch, destinations.plan(branch).main())
+        except NotLanded:
+            return True
+        return False
+
+    def _check_can_land(self, branch: Branch, main: Branch) -> None:
+        """Raise NotLanded if an approval would not help."""
+        from synapse_git.landing.stages import certain_failures  # loads pygit2
+
+        if not self._request.pull_request:
+            certain_failures.check(self._invocation, branch, main)
 
     def _reason(self, chosen: Sequence[Branch], agent: permission.Applicant) -> str:
         here, request = self._here, self._request

@@ -21,6 +21,7 @@ from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages import partial_checkout
 from synapse_git.merging import merged_branches
+from synapse_git.merging.merged_cache import MergedPart
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 
@@ -99,11 +100,17 @@ class Combined(NamedTuple):
     changelogs: Sequence[str] = ()
 
 
-def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> Combined:
-    """Move ``branch`` to a commit that contains ``main``. Raises: NotLanded, CheckoutError."""
+def combine(
+    here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method, part: MergedPart | None = None
+) -> Combined:
+    """Move ``branch`` to a commit that contains ``main``. Raises: NotLanded, CheckoutError.
+
+    ``part``: what counts as merged already. By default that is looked up, and includes squashed commits.
+    """
+    part = part or merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
     _protect_ignored(here, branch, main)
     try:
-        return Combined(_run_git(here, steps, branch, main, method))
+        return Combined(_run_git(here, steps, branch, main, method, part))
     except NotLanded as failure:
         if failure.reason is not Reason.CONFLICT:
             raise
@@ -113,11 +120,11 @@ def combine(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: 
         if expected.keys().isdisjoint(failure.paths):
             raise
     with_driver = steps.with_settings(changelog_entries.driver_settings(here, expected, steps.env))
-    commit = _run_git(here, with_driver, branch, main, method)
+    commit = _run_git(here, with_driver, branch, main, method, part)
     # Merging commit by commit must give what merging the branch as a whole does.
     if paths := changelog_entries.differing(here, commit, expected):
         put_back(steps, branch, commit)
-        raise _conflict(here, branch, main, method, paths)
+        raise conflict(here, branch, main, method, paths)
     return Combined(commit, sorted(expected))
 
 
@@ -137,10 +144,9 @@ def check_deletions(here: Checkout, branch: Branch, main: Branch, combined: str)
         raise NotLanded(Reason.CONFLICT, detail, fix, paths=sorted(left.values()))
 
 
-def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method) -> str:
+def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method: Method, part: MergedPart) -> str:
     """Returns the branch's new commit. Raises: NotLanded."""
     given = {"base": main.commit, "tip": branch.commit, "ref": "" if branch.is_detached else branch.ref}
-    part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
     given |= {"last": part.last, "merged": part.last if part.is_rewritten else ""}
     given |= {"merge_file": state.merge_file(here), "root": os.path.realpath(branch.root)}
     title = f"Merge commit '{branch.commit[:10]}'" if branch.is_detached else f"Merge branch '{branch.name}'"
@@ -163,7 +169,7 @@ def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method:
     if paths := sorted(set(os.fsdecode(done.printed).split("\0")[:-1])):
         if method in (Method.MERGE, Method.SQUASH):  # a save may have blocked the way back from main
             partial_checkout.put_back(here, steps, branch.root, branch.commit, main.commit)
-        raise _conflict(here, branch, main, method, paths)
+        raise conflict(here, branch, main, method, paths)
     fix = partial_checkout.put_back(here, steps, branch.root, branch.commit, main.commit)
     raise NotLanded(Reason.GIT, f"Git could not combine it with {main.shown}", fix, output=done.errors)
 
@@ -183,7 +189,8 @@ def rebase_command(here: Checkout, branch: Branch, main: Branch) -> str:
 def in_its_worktree(here: Checkout, branch: Branch, command: str) -> str:
     """``command`` as whoever is in ``here`` has to type it. A temporary worktree will be gone by then."""
     is_here = os.path.realpath(branch.root) == os.path.realpath(here.root)
-    return command if is_temporary(branch.root) or is_here else f"cd {texts.shell(branch.root)} && {command}"
+    has_none = not branch.root or is_temporary(branch.root)
+    return command if has_none or is_here else f"cd {texts.shell(branch.root)} && {command}"
 
 
 def on_branch(here: Checkout, branch: Branch, command: str) -> str:
@@ -202,7 +209,8 @@ def merge_warning(here: Checkout, branch: Branch, main: Branch, cut: str) -> str
     return f" (this also drops any edits made in the merge {names})"
 
 
-def _conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
+def conflict(here: Checkout, branch: Branch, main: Branch, method: Method, paths: Sequence[str]) -> NotLanded:
+    """Describe a conflict in ``paths``, with the command that lets the user resolve it."""
     is_partly_merged = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).is_rewritten
     if method is Method.REBASE or (is_partly_merged and method is not Method.MERGE_MAIN):
         command = rebase_command(here, branch, main)
@@ -238,11 +246,11 @@ def create_branch(steps: Steps, root: str, name: str) -> bool:
 
 
 def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Branch:
-    """``branch``, checked out in a new worktree. Raises: NotLanded."""
+    """``branch``, checked out in a new worktree. Without a ``ref`` that is detached. Raises: NotLanded."""
     root = os.path.realpath(tempfile.mkdtemp(prefix=_TEMPORARY))
     script = """
     git worktree add --quiet --detach "$root" "$tip" && cd "$root" && unset GIT_DIR &&
-        git symbolic-ref HEAD "$ref" && exit
+        { [ -z "$ref" ] || git symbolic-ref HEAD "$ref"; } && exit
     rmdir "$root"
     false"""
     done = steps.run(here.common_dir, script, root=root, tip=branch.commit, ref=branch.ref)

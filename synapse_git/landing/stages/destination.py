@@ -68,8 +68,13 @@ class Destination(Protocol):
     def method(self, branch: Branch, main: Branch, wanted: Method, notes: list[str]) -> Method | None:
         """How to combine them; None if there is no need. For another method than ``wanted``, add a note."""
 
-    def check_paths(self, main: Branch, paths: Sequence[str], people: Sequence[str]) -> None:
-        """Refuse if changing ``paths`` there would hurt somebody."""
+    def check_paths(
+        self, main: Branch, paths: Sequence[str], people: Sequence[str], commit: str, base: str = ""
+    ) -> None:
+        """Refuse if the changes of ``commit`` in ``paths`` would hurt somebody there.
+
+        ``base``: the merge base, if ``commit`` is not combined with ``main`` yet.
+        """
 
     def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:
         """Fill in ``outcome`` on success. False if main has moved, so that the branch must be combined again."""

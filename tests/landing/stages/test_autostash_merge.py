@@ -7,10 +7,10 @@ PLAIN_ADVICE = "Land again once that is committed or moved away"
 
 @pytest.fixture
 def edited(project):
-    """The branch changes the first line of a file, and main's checkout has an edit of its last line."""
+    """The branch changes the first line of a file, and main's checkout has an edit of its last. It is exclusive."""
     project.commit("seq 9 >n; echo other >other")
     project.branch("one", "(echo one; seq 2 9) >n")
-    project.sh("(seq 8; echo mine) >n")
+    project.sh("(seq 8; echo mine) >n; git config synapse.guard.share false")
     return project
 
 
@@ -49,4 +49,4 @@ def test_no_merge_is_printed_that_would_conflict_lose_work_or_ignore_a_claim(edi
         "git update-index --no-assume-unchanged other; synapse-git claim n --agent ana",
     ]:
         edited.sh(f"git reset -q --hard; (seq 8; echo mine) >n; {obstacle}")
-        assert edited.outcome("one")["fix"] == PLAIN_ADVICE, obstacle
+        assert edited.outcome("one")["fix"].endswith(PLAIN_ADVICE), obstacle

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.landing import selection
 from synapse_git.landing.destinations import local_base
@@ -12,16 +13,21 @@ from synapse_git.landing.destinations.remote_view import RemoteView
 from synapse_git.landing.destinations.routing import Router
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.landing.stages import landing_question, permission
+from synapse_git.landing.model.outcome import NotLanded
+from synapse_git.landing.stages import certain_failures, landing_question, permission, pull_plan
 from synapse_git.repo import git, guard_settings, mainlines, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Landing
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds
+from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds, Step, Unknown
 
 
 def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
     """Where the words do not tell which branch is meant, `land` decides when it runs."""
+    name = effect.names[0] if len(effect.names) == 1 else None
+    if name and (local := selection.pulling_branch(here, branches.read(here), name)):
+        yield from _pulled(scene, here, local)
+        return
     if permission.is_unrestricted(here):
         return
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
@@ -34,9 +40,55 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
     base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
     of_inherited, inherited = permission.against_inherited(here, meant if is_base_known else (), base_of, agent)
     if reason := permission.joined([of_request, of_inherited]):
+        is_foreseeable = bool(chosen) and is_base_known and not by_pr
+        if is_foreseeable and all(_must_fail(scene, here, branch, base_of) for branch in chosen):
+            return
         tips = {branch.name: branch.commit for branch in meant}
         ids = landing_question.ids(request.way, tips.values(), inherited)
         yield Landing(reason, landing_question.about_tips(here, tips), ids)
+
+
+def _pulled(scene: Scene, here: Checkout, local: Branch) -> Iterator[Landing]:
+    """Judge the landing of an upstream by the last fetch. `land` does that again when it runs."""
+    agent = _applicant(scene, here)
+    try:
+        plan = pull_plan.make(here, local, agent)
+    except NotLanded:
+        return
+    if plan is None or _must_fail(scene, here, plan.fetched, lambda _: local):
+        return
+    if question := pull_plan.question(here, plan, agent):
+        yield Landing(question.reason, "", question.ids)
+
+
+def _must_fail(scene: Scene, here: Checkout, branch: Branch, base_of: Callable[[Branch], Branch]) -> bool:
+    """Would an approval not help? `land` then says why. If this is wrong, it asks by itself."""
+    if any(map(_may_clear_the_way, scene.earlier)):
+        return False
+    try:
+        main = base_of(branch)
+        there = scene.checkout(main.root) if main.root else here
+        if there is None or certain_failures.is_blocked(there, branch, main):
+            return True
+        return bool(main.root) and _has_typed_claim(scene, there, certain_failures.incoming_paths(here, branch, main))
+    except NotLanded:
+        return True
+    except CheckoutError:
+        return False
+
+
+def _may_clear_the_way(step: Step) -> bool:
+    return step.name.startswith("synapse-git") or not all(isinstance(effect, Unknown) for effect in step.effects)
+
+
+def _has_typed_claim(scene: Scene, there: Checkout, paths: Sequence[str]) -> bool:
+    """Has another agent claimed one of these files by hand, in this checkout?"""
+    for path in paths:
+        for claim in scene.claims.lines.claims_on(there, path):
+            may_give_way = scene.sessions.is_held_for(scene.agent, claim) or scene.claims.persons.is_typed(claim)
+            if claim.worktree and claim.kind is not ClaimKind.AUTOMATIC and not may_give_way:
+                return True
+    return False
 
 
 def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.Request) -> list[Branch]:

@@ -1,0 +1,159 @@
+"""Decide how a branch takes its fetched upstream, as ``git pull`` would, and whose approval that needs."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.agents import rights
+from synapse_git.agents.known_actors import KnownActors
+from synapse_git.agents.rights import Relation, Verb
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.work.relations import Viewpoint
+from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.storage import makers
+from synapse_git.history.storage.makers import Maker
+from synapse_git.history.storage.store import Store
+from synapse_git.landing.model import branches, uncommitted_files
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.landing.stages import landing_question
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.permission import Applicant, joined
+from synapse_git.repo import git, guard_settings
+from synapse_git.repo.checkout import Checkout
+
+_OFF = ("false", "no", "off", "0")
+
+
+class PullPlan(NamedTuple):
+    """``local`` takes ``fetched``. ``base``: their merge base. ``method``: None for a fast-forward."""
+
+    local: Branch
+    fetched: Branch
+    base: str
+    method: Method | None
+
+
+class Question(NamedTuple):
+    """Why the person must approve, and the ids of what that approval covers."""
+
+    reason: str
+    ids: tuple[str, ...]
+
+
+def make(here: Checkout, local: Branch, caller: Applicant) -> PullPlan | None:
+    """Plan the update of ``local``; None if it has all of its upstream. Raises: NotLanded, CheckoutError."""
+    name = local.upstream.removeprefix("refs/remotes/")
+    fetched = Branch(name, git.commit_id(here.root, local.upstream), "", "", local.upstream)
+    if not fetched.commit:
+        raise NotLanded(Reason.REMOTE, "it was never fetched, or is deleted", "Fetch it: git fetch")
+    base = git.output(here.root, "merge-base", local.commit, fetched.commit, ok=(0, 1))
+    if not base:
+        fix = "A shallow clone needs: git fetch --unshallow"
+        raise NotLanded(Reason.GIT, f"it has no history in common with {local.shown}", fix)
+    if base == fetched.commit:
+        return None
+    plan = PullPlan(local, fetched, base, None)
+    rebase = _setting(here, f"branch.{local.name}.rebase") or _setting(here, "pull.rebase") or "false"
+    rebases = rebase not in _OFF
+    fast_forward = _setting(here, "pull.ff") or ("" if rebases else _setting(here, "merge.ff"))
+    if base == local.commit and (rebases or fast_forward not in _OFF):
+        return plan
+    if fast_forward == "only":
+        detail = f"{local.shown} has commits of its own, and pull.ff or merge.ff allows only a fast-forward"
+        fix = f"To rebase them: git -c pull.ff=true -c pull.rebase=true synapse land {texts.shell(name)}"
+        raise NotLanded(Reason.BASE, detail, fix)
+    if not rebases:
+        return plan._replace(method=Method.MERGE_MAIN)
+    _check_rebase(here, plan, caller, keeps_merges=rebase in ("merges", "m"))
+    return plan._replace(method=Method.REBASE)
+
+
+def question(here: Checkout, plan: PullPlan, agent: Applicant) -> Question | None:
+    """Find what the person must approve before an agent takes the upstream. Raises: CheckoutError."""
+    reasons = []
+    if guard_settings.read(here).policy.land_agents == "ask":
+        reasons.append("synapse.land.agents is set to ask")
+    incoming = branches.changes(here, plan.base, plan.fetched.commit)
+    paths = _edited_by_person(here, uncommitted_files.in_the_way(here.root, incoming), agent)
+    if paths:
+        names = texts.few([*map(repo_paths.show, paths)], 10)
+        reasons.append(f"{plan.fetched.shown} changes {names}, where the user's uncommitted edits would stay on top")
+    if not reasons:
+        return None
+    ids = (*landing_question.ids("pull"), *(f"land beneath {repo_paths.show(path)}" for path in paths))
+    return Question(joined(reasons), ids)
+
+
+def in_a_worktree(here: Checkout, plan: PullPlan, verb: str) -> str:
+    """The command that runs ``git VERB UPSTREAM`` on a copy of the branch, away from the uncommitted work."""
+    place = texts.shell(f"{here.root}-{plan.local.commit[:7]}")
+    add = f"git -C {texts.shell(here.root)} worktree add --detach {place}"
+    return f"{add} && git -C {place} {verb} {texts.shell(plan.fetched.name)}"
+
+
+def _setting(here: Checkout, key: str) -> str:
+    """Read one of Git's settings, also if it is given with ``git -c``; '' if it is not set."""
+    given = {name: value for name, value in os.environ.items() if name.startswith("GIT_CONFIG_")}
+    arguments = ["-C", here.root, "config", "--type=bool-or-str", key]
+    return os.fsdecode(git.run(arguments, git.scrubbed(os.environ) | given, ok=(0, 1))).strip().lower()
+
+
+def _check_rebase(here: Checkout, plan: PullPlan, caller: Applicant, *, keeps_merges: bool) -> None:
+    local, fetched = plan.local, plan.fetched
+    span = f"{fetched.commit}..{local.commit}"
+    if working := _working_makers(git.output(here.root, "rev-list", span, "--").split(), caller):
+        detail = f"pull.rebase is set, and that would rewrite commits of {texts.few(working)}, still at work"
+        fix = f"Land again after that turn, or go on in a worktree:  {in_a_worktree(here, plan, 'rebase')}"
+        raise NotLanded(Reason.BUSY, detail, fix)
+    if keeps_merges and branches.count(here, "--merges", span):
+        fix = f"Rebase it in a worktree:  {in_a_worktree(here, plan, 'rebase --rebase-merges')}"
+        raise NotLanded(Reason.BASE, f"{local.shown} has merges, which land cannot rebase", fix)
+    # Git's pull would drop the commits that a forced push has removed, and a plain rebase would bring them back.
+    fork_point = git.output(here.root, "merge-base", "--fork-point", fetched.ref, local.commit, ok=(0, 1))
+    if fork_point not in ("", plan.base):
+        detail = f"a forced push has removed commits from it that {local.shown} still has"
+        fix = f"Rebase the rest in a worktree:  {in_a_worktree(here, plan, 'rebase --fork-point')}"
+        raise NotLanded(Reason.REMOTE, detail, fix)
+
+
+def _working_makers(commits: Sequence[str], caller: Applicant) -> list[str]:
+    """Name the other agents whose commits the caller may not rebase."""
+    actors = KnownActors(caller.env)
+    view, names = Viewpoint(actors, caller.name), set()
+    for maker in _first_makers(commits, caller.history) if caller.history else ():
+        session = actors.get(maker.agent)
+        if session and maker.session not in ("", session.key) and not maker.passed_to:  # names are reused
+            continue
+        writer = Writer((maker.agent,), passed_to=maker.passed_to)
+        if not rights.allows(view.relation(writer), Verb.CARRY):
+            names.add(texts.said(view.writer(writer).name))
+    return sorted(names)
+
+
+def _first_makers(commits: Sequence[str], history: Store) -> Iterator[Maker]:
+    """Yield the agents that have made these commits. For a copy, those are the makers of its originals."""
+    for commit in commits:
+        copier = makers.of(history, "commit", commit)
+        originals = copier.originals if copier else ()
+        for original in originals or (commit,):
+            maker = makers.of(history, "commit", original)
+            if maker and maker.agent:
+                yield maker
+
+
+def _edited_by_person(here: Checkout, paths: Sequence[str], agent: Applicant) -> list[str]:
+    """What was never recorded counts as the person's."""
+    if agent.history is None:
+        return [*paths]
+    view = Viewpoint(KnownActors(agent.env), agent.name)
+    worktree = agent.history.worktree(os.path.realpath(here.root)).id
+    found = []
+    for path in paths:
+        recorded = agent.history.file(worktree, path)
+        writers = recorded.ownership.owners if recorded else [PERSON]
+        if any(writer.how != "git" and view.relation(writer) is Relation.PERSONS for writer in writers):
+            found.append(path)
+    return found

@@ -1,0 +1,128 @@
+"""``land origin/main``: bring the fetched upstream into the current branch, beneath its uncommitted work.
+
+Like a pull, it runs no tests and pushes nothing. Commits are combined in a temporary worktree.
+"""
+
+from __future__ import annotations
+
+import time
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import makers
+from synapse_git.landing.destinations.local_main import LocalMain
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages import approval, checks, claims, combine, people, pull_plan
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.destination import Candidate
+from synapse_git.landing.stages.pull_plan import PullPlan
+from synapse_git.merging.merged_cache import MergedPart
+from synapse_git.repo.checkout import Checkout
+
+_MAX_ROUNDS = 5
+_MAKERS_TIMEOUT_S = 3.0
+_POLL_S = 0.03
+
+
+def bring_in(invocation: Invocation, local: Branch, steps: Steps | None) -> Outcome:
+    """Update ``local``. The caller has the turn in the queue; without ``steps`` it is a dry run. Raises: Refused."""
+    outcome = Outcome(local.upstream.removeprefix("refs/remotes/"), "", into=local.name)
+    destination = LocalMain(invocation, local.name, is_named=True, is_pull=True)
+    try:
+        for _ in range(_MAX_ROUNDS):
+            if _try_once(invocation, destination, steps, outcome):
+                return outcome
+        outcome.failure = NotLanded(Reason.BUSY, f"{local.shown} keeps changing", "Land again later")
+    except claims.UnderPersonsClaim as failure:
+        if steps:
+            failure.ask(invocation)
+        outcome.failure = failure
+    except NotLanded as failure:
+        outcome.failure = failure
+    except CheckoutError as error:
+        outcome.failure = NotLanded(Reason.GIT, texts.said(error, most=None))
+    outcome.notes = []
+    return outcome
+
+
+def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | None, outcome: Outcome) -> bool:
+    """False if the branch has moved meanwhile. Raises: NotLanded, CheckoutError, Refused."""
+    here, local = invocation.checkout, destination.main()
+    checks.check_checkout(invocation, local)
+    people.record_changes(invocation, local.root)
+    with approval.applicant(invocation) as caller:
+        plan = pull_plan.make(here, local, caller)
+        question = plan and pull_plan.question(here, plan, caller)
+    if plan is None:
+        outcome.status = Status.ALREADY
+        outcome.notes = ["that goes by the last fetch. For newer commits, run this first: git fetch"]
+        return True
+    outcome.notes = [_describe(here, plan)]
+    if steps is None:
+        incoming = branches.changes(here, plan.base, plan.fetched.commit)
+        destination.check_paths(local, [*incoming], (), plan.fetched.commit, plan.base)
+        outcome.status = Status.PLANNED
+        return True
+    commit = _combine(invocation, steps, plan, outcome)
+    candidate = Candidate(plan.fetched, local, commit, branches.changes(here, local.commit, commit), (), steps)
+    if destination.main() != local:
+        return False
+    destination.check_paths(local, [*candidate.changes], (), commit)
+    if question:
+        approval.require_for_pull(invocation, question.reason, question.ids)
+    return destination.deliver(candidate, steps, outcome)
+
+
+def _describe(here: Checkout, plan: PullPlan) -> str:
+    commits = texts.count(branches.count(here, f"{plan.local.commit}..{plan.fetched.commit}"), "new commit")
+    if plan.method is Method.REBASE:
+        return f"{commits}, with those of {plan.local.shown} rebased on top. Nothing is tested or pushed"
+    if plan.method:
+        return f"{commits}, by a merge. Nothing is tested or pushed"
+    return f"{commits}, by a fast-forward"
+
+
+def _combine(invocation: Invocation, steps: Steps, plan: PullPlan, outcome: Outcome) -> str:
+    """Make the commit to which the branch moves."""
+    if plan.method is None:
+        return plan.fetched.commit
+    here = invocation.checkout
+    try:
+        copy = combine.add_temporary_worktree(here, steps, plan.local._replace(ref=""))
+        detached = copy._replace(name=copy.root)
+        # Git's own merge base counts: unlike a landing, a pull must not bring back what the upstream has reverted.
+        combined = combine.combine(here, steps, detached, plan.fetched, plan.method, MergedPart(plan.base, plan.base))
+        _wait_for_makers(invocation, plan, combined.commit)
+    except NotLanded as failure:
+        if failure.reason is Reason.CONFLICT:
+            raise _conflict(here, plan, failure) from None
+        failure.detail, failure.fix = f"Git could not combine it with {plan.local.shown}", ""
+        raise
+    finally:
+        combine.remove_temporary_worktrees(here, steps)
+    for path in combined.changelogs:
+        outcome.notes.append(f"kept the new entries of both in {repo_paths.show(path)}")
+    return combined.commit
+
+
+def _wait_for_makers(invocation: Invocation, plan: PullPlan, tip: str) -> None:
+    """Keep the temporary worktree until the hub has read from its reflog who made the new commits."""
+    deadline = time.monotonic() + _MAKERS_TIMEOUT_S
+    with approval.applicant(invocation) as caller:
+        while caller.history and tip != plan.fetched.commit and time.monotonic() < deadline:
+            maker = makers.of(caller.history, "commit", tip)
+            if maker and (maker.originals or plan.method is not Method.REBASE):
+                return
+            time.sleep(_POLL_S)
+
+
+def _conflict(here: Checkout, plan: PullPlan, failure: NotLanded) -> NotLanded:
+    names = texts.few([*map(repo_paths.show, failure.paths)], 10)
+    verb = "rebase" if plan.method is Method.REBASE else "merge"
+    fix = f"Resolve that in a worktree, and push from there:  {pull_plan.in_a_worktree(here, plan, verb)}"
+    detail = f"it conflicts with commits of {plan.local.shown} in {names}"
+    return NotLanded(Reason.CONFLICT, detail, fix, paths=failure.paths)
