@@ -12,9 +12,10 @@ from synapse_git.changes.dividing.cuts import Cut, Tie
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.chosen_turns import TurnSpan, TurnWork
 from synapse_git.changes.turns.file_versions import Write
-from synapse_git.changes.work.checkout_work import Blob, FileWork
+from synapse_git.changes.work import pending_renames
+from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
 from synapse_git.changes.work.separation import Selection
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
@@ -53,13 +54,27 @@ def of(work: TurnWork, file: FileWork) -> TurnResult | None:
     if has_broken_syntax or not line_owners.owners(lines):
         return None
     removers = {line.text: line.removed_by & later for line in file.owned.lines or ()}
+    harmless = _renamed_or_extended(work, file) if later else set()
     ties = []
     for number, indexes in later_edits.rewritten(line_matching.split(content), line_matching.split(file.content)):
-        if texts := [left[index].text for index in indexes if left[index].added_by and index not in deleted]:
+        added = [left[index].text for index in indexes if left[index].added_by and index not in deleted]
+        if texts := [text for text in added if text not in harmless]:
             ties.append(Tie(file.path, number, "superseded", own, removers.get(texts[0]) or later, _REWRITTEN))
     selection = Selection(lines, [not line.removed_by for line in lines])
     cut = Cut(file_cuts.paths_of(file), selection, kept, lambda _: True, is_earlier=True)
     return TurnResult(_part(file, Blob(blob.mode, kept)), cut, ties, lacks_lines=bool(deleted))
+
+
+def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:
+    """The earlier texts of the lines that have only got a new name, or a further import. That is no rewrite."""
+    replayed = file.owned.lines or ()
+    texts = {replayed[index].text for index in import_owners.built_on(replayed)}
+    # A replay sees one file at a time, so only the recorded owners know all renames.
+    plain = Work(work.store, work.worktree, work.tree)
+    if (recorded := plain.file(file.path)) and (lines := recorded.owned.lines):
+        separated = pending_renames.left_out(lines, by(work.agent), plain.other_files)
+        texts.update(line.text for line in set(separated).difference(lines))
+    return texts
 
 
 def _head_is_as_found(work: TurnWork, file: FileWork, span: TurnSpan) -> bool:

@@ -43,3 +43,15 @@ def test_changes_that_need_each_other_are_committed_after_the_advised_handoff(bo
     assert "m.py, requirements.txt" in one.run(handoff).result.out
     assert "m.py, requirements.txt" in two.run("synapse-git commit -m x").told
     assert box.done("git", "status", "--porcelain") == ""
+
+
+def test_git_commit_is_stopped_from_taking_half_of_a_rename(box, agents):
+    one, two = agents
+    two.run("echo 'from m import x' >use.py")
+    one.run("sed -i.bak s/x/size/ m.py use.py && rm *.bak")
+    stopped = two.run("git add use.py && git commit -m use", check=False).result
+    assert stopped.code and "synapse-git commit" in stopped.err
+    two.run("synapse-git commit -m use --turn 1")
+    assert box.done("git", "show", "HEAD:use.py") == "from m import x\n"
+    one.run("git commit -am rename")
+    assert box.done("git", "status", "--porcelain") == ""
