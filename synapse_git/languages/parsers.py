@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import posixpath
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Iterable
 from functools import cached_property, lru_cache
 
 from synapse_git.languages import file_kinds
 from synapse_git.languages.plain_text import PlainText
-from synapse_git.languages.source import Source
+from synapse_git.languages.source import Mention, Source
 
 MAX_PARSED_BYTES = 1_000_000
 
@@ -84,6 +84,15 @@ def source(path: str, content: bytes) -> Source:
             from synapse_git.languages.tree_source import TreeSource
 
             return TreeSource(name, family(path), content, module_name)
+
+
+def mentions(path: str, content: bytes, names: Collection[str]) -> Iterable[Mention]:
+    """Find a few names in a text of which nothing else is asked. In Python, that is much faster than `source`."""
+    if language(path) != "Python" or len(content) > MAX_PARSED_BYTES:
+        return source(path, content).mentions(names)
+    from synapse_git.languages import python_source
+
+    return python_source.excerpt(path, content.removeprefix(b"\xef\xbb\xbf"), names).mentions(names)
 
 
 class _Data(PlainText):

@@ -6,6 +6,7 @@ Only a text that `ast` rejects loads tree-sitter; see `python_tree`.
 from __future__ import annotations
 
 import ast
+import keyword
 import re
 import warnings
 from collections.abc import Collection, Iterator, Sequence
@@ -22,6 +23,7 @@ _MAX_ERRORS = 20
 _STRING_OR_COMMENT = re.compile(
     rb'''"""(?:\\.|[^\\])*?"""|\'\'\'(?:\\.|[^\\])*?\'\'\'|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|#[^\n]*''', re.DOTALL
 )
+_TOP_DEFINITION = re.compile(rb"\n(?=\r?\n(?:class |def |async def |@))")
 _WORD = re.compile(rb"\w+")
 _Operation = ast.BoolOp | ast.BinOp | ast.Compare | ast.IfExp | ast.Attribute | ast.Lambda
 
@@ -109,12 +111,23 @@ class PythonSource(PlainText):
 
     def _rows_with(self, names: Collection[str]) -> list[int]:
         """The rows that may have one of ``names``. Python normalizes names that are not ASCII."""
-        words = {name.encode() for name in names}
+        words = {name.encode() for name in names if not keyword.iskeyword(name)}
         rows = []
         for row, line in enumerate(self.content.splitlines()):
             if not line.isascii() or not words.isdisjoint(_WORD.findall(line)):
                 rows.append(row)
         return rows
+
+
+def excerpt(path: str, content: bytes, names: Collection[str]) -> PythonSource:
+    """Read only the classes and functions that have one of ``names``. Their rows stay the same."""
+    words = [re.compile(rb"\b%b\b" % re.escape(name.encode())) for name in names]
+    parts = _TOP_DEFINITION.split(content)
+    for number, part in enumerate(parts):
+        if part.isascii() and not any(word.search(part) for word in words):
+            parts[number] = b"\n" * part.count(b"\n")
+    shorter = PythonSource(path, b"\n".join(parts))
+    return shorter if shorter.is_valid else PythonSource(path, content)  # a cut may have been inside of a string
 
 
 def _parse(content: bytes) -> ast.Module | None:

@@ -170,6 +170,9 @@ class _Family:
         index = cut.result.indexes[use.row]
         if use.name not in self._dropped[cut.path]:
             return None
+        nearest = use.bindings(self._in(cut.result)[use.name])
+        if any(binding.scopes == use.scopes and binding.row < use.row for binding in nearest):
+            return None  # nothing can be nearer, so no other version has to be parsed
         origin = cut.whole if index in cut.whole.rows else cut.base
         if index not in origin.rows:  # it is the earlier text of a line that was changed again
             if bindings:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Mapping, Sequence
-from functools import lru_cache
 from typing import NamedTuple
 
 from synapse_git.changes.work import import_origins, separation
@@ -121,7 +120,7 @@ class _Division:
         if not offers or not parsers.family(self._path):
             return {}
         content = separation.join([line.text for line in result])
-        unbound = _unbound_rows(self._path, content, frozenset(offers))
+        unbound = _unbound_rows(self._path, content, offers)
         needed = defaultdict[Hashable, dict[Imported, Writers]](dict)
         for alias, candidates in offers.items():
             # `import os.path` is needed where it is spelled, even if something else binds `os`.
@@ -191,11 +190,10 @@ def _is_submodule(entry: Imported) -> bool:
     return entry.path.startswith(entry.alias + b".") and b" " not in entry.path
 
 
-@lru_cache(maxsize=4)  # one command plans the same file several times
 def _unbound_rows(path: str, content: bytes, aliases: Collection[bytes]) -> dict[bytes, list[int]]:
     """The rows in which each of these names is used without a definition in the file."""
     by_name: dict[str, list[Mention]] = {alias.decode(errors="replace"): [] for alias in aliases}
-    for mention in parsers.source(path, content).mentions(by_name):
+    for mention in parsers.mentions(path, content, by_name):
         by_name.get(mention.name, []).append(mention)
     # In Java, the call of a statically imported method looks like that of a member.
     roles = (Role.USES, Role.REACHES) if parsers.family(path) == "Java" else (Role.USES,)
@@ -208,10 +206,12 @@ def _unbound_rows(path: str, content: bytes, aliases: Collection[bytes]) -> dict
 
 def _with_blank_lines(lines: Sequence[Line], staying: Strip) -> Sequence[Line]:
     """The first imports of a file come with the blank lines below them."""
+    if import_statements.read([line.text for line in lines if not line.added_by]):
+        return lines
     statements = import_statements.read(line_owners.current(lines))
     at_top = [statement for statement in statements if not indentation(statement.text)]
     present = [index for index, line in enumerate(lines) if not line.removed_by]
-    if not at_top or import_statements.read([line.text for line in lines if not line.added_by]):
+    if not at_top:
         return lines
     end = present[at_top[-1].rows[-1]] + 1
     users = next(filter(None, (staying(line.added_by) for line in reversed(lines[:end]))), NOBODY)

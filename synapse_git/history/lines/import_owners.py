@@ -111,12 +111,15 @@ def built_on(lines: Sequence[Line], *, with_retractions: bool = False) -> set[in
 
 def reordered(lines: Sequence[Line], choose: Callable[[ChangedImport], FirstChanges | None]) -> Sequence[Line]:
     """The same file, as if the chosen changes of each statement had been made first. ``lines`` if there are none."""
-    found = find(lines)
-    for key in list(found):
-        first = choose(found[key]) if key in found else None
-        history = _history(found[key], first) if first else None
-        if history is not None and (result := _replaced(lines, found[key], history)):
-            lines, found = result, find(result)
+    original = lines
+    for key, changed in find(original).items():
+        first = choose(changed)
+        history = _history(changed, first) if first else None
+        if history is None:
+            continue
+        located = changed if lines is original else find(lines).get(key)  # its indexes may have changed
+        if located:
+            lines = _replaced(lines, located, history) or lines
     return lines
 
 
