@@ -24,6 +24,7 @@ def notebook(box, repo):
         box.done("git", "config", f"filter.strip.{key}", value)
     box.write(".gitattributes", "*.ipynb filter=strip\n")
     box.write("study.ipynb", "cell\n")
+    box.write("other.ipynb", "cell\n")
     box.done("git", "add", ".")
     box.done("git", "commit", "-m", "notebook")
     return box.write("study.ipynb", "cel2\n")
@@ -46,9 +47,15 @@ def test_a_sweeping_commit_is_still_refused(box, notebook):
 
 
 def test_doctor_restarts_the_hub_with_this_path(box, notebook):
+    notebook.write_text("cell\noutput\n")
+    SimulatedAgent.started(box).write("other.ipynb", "by the agent\noutput\n")
+    assert "study.ipynb" in box.done("synapse-git", "diff", "--stat")
     (fault,) = faults(box)
     assert "filter strip" in fault["what"]
     box.done("sh", "-c", fault["fix"])
+    assert "study.ipynb" not in box.synapse("diff", "--stat").text + box.synapse("recover").text
+    assert "other.ipynb" in box.synapse("diff", "claude-1").text
+    assert "other.ipynb" not in box.synapse("diff", "you").text
 
 
 @pytest.mark.skipif(not sys.platform.startswith("linux"), reason="plays systemd's part")

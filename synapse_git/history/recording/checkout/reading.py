@@ -122,7 +122,9 @@ class Reader:
         """
         found = [self._stat(path, old) for path, old in states.items()]
         found = list(self._selected([one for one in found if one.old or one.base or one.mode], ignored))
-        found = [one for one in found if not self._is_as_recorded(one)]
+        is_scan = ignored is not None
+        again = self._tree.to_convert_again(reading.path for reading in found if is_scan and _was_kept_raw(reading))
+        found = [one for one in found if one.path in again or not self._is_as_recorded(one)]
         self._read_contents(found)
         found = [one for one in found if not _is_still_unsettled(one)]
         for one in found:
@@ -343,6 +345,12 @@ class Reader:
         if content:
             self._tree.objects.cache(one.base.id, content)  # the next stage of the pass asks again
         return content
+
+
+def _was_kept_raw(reading: Reading) -> bool:
+    """Is it a tracked file that was recorded as changed, with content that nothing had converted?"""
+    old = reading.old
+    return bool(reading.base and old and old.copy.blob and not old.stored and not old.pending)
 
 
 def _is_still_unsettled(one: Reading) -> bool:
