@@ -144,7 +144,8 @@ def _of_git_diff(diff: Command, applied: Application) -> Iterator[Discards]:
     revisions, paths = _revisions_and_paths(words, directory)
     if len(revisions) > 1 or any(".." in str(revision) or "^!" in str(revision) for revision in revisions):
         return  # it compares two commits
-    pathspecs = applied.only or tuple(_pathspec(path, directory, applied.directory) for path in paths) or (".",)
+    compared = tuple(_pathspec(path, directory, applied.directory) for path in paths)
+    pathspecs = applied.only or compared or (".",)
     is_staged = given.has("cached", "staged")
     yield Discards(
         (*pathspecs, *(f":!{pattern}" for pattern in applied.excluded)),
