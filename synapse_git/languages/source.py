@@ -60,12 +60,13 @@ class Mention(NamedTuple):
     specifier: str = ""
     scopes: Scopes = ()
 
+    def sees(self, other: Mention) -> bool:
+        """Is ``other`` a binding in one of the scopes around this place?"""
+        return other.role is Role.BINDS and other.scopes == self.scopes[: len(other.scopes)]
+
     def bindings(self, mentions: Iterable[Mention]) -> list[Mention]:
         """Find what gives this use its value, among the ``mentions`` of its name in the same text."""
-        visible = []
-        for other in mentions:
-            if other.role is Role.BINDS and other.scopes == self.scopes[: len(other.scopes)]:
-                visible.append(other)
+        visible = [other for other in mentions if self.sees(other)]
         depth = max((len(binding.scopes) for binding in visible), default=0)
         innermost = [binding for binding in visible if len(binding.scopes) == depth]
         if depth < len(self.scopes):

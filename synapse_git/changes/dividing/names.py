@@ -103,7 +103,8 @@ class _Family:
         self._is_package_scoped = is_package_scoped
         self._dropped = {cut.path: _dropped_words(cut) for cut in cuts}
         self._brought = _words_at_risk(cuts, set[str]().union(*self._dropped.values()))
-        self._suspects = set[str]().union(*self._brought.values())
+        self._replaced = {cut.path: _replaced_words(cut) for cut in cuts}
+        self._suspects = set[str]().union(*self._brought.values(), *self._replaced.values())
         self._mentions: dict[int, dict[str, list[Mention]]] = {}
         self._lost_members: dict[str, _Lost | None] = {}
         self._suppliers_of = cache(self._find_suppliers)
@@ -117,6 +118,7 @@ class _Family:
 
     def ties(self) -> Iterator[Tie]:
         for cut in self._cuts:
+            yield from self._in_unchanged_lines(cut)
             if not self._brought[cut.path]:
                 continue
             brought = set(_brought_lines(cut))
@@ -126,6 +128,18 @@ class _Family:
                 uses = [use for use in mentions if cut.result.indexes[use.row] in brought]
                 if tie := self._first_tie(cut, uses):
                     yield tie
+
+    def _in_unchanged_lines(self, cut: Cut) -> Iterator[Tie]:
+        """A change that stays may remove a definition whose replacement, such as an import, is left out."""
+        for name in sorted(self._replaced[cut.path]):
+            for use in self._in(cut.result).get(name, ()):
+                index = cut.result.indexes[use.row]
+                if use.role is not Role.USES or line_owners.is_changed(cut.lines[index]):
+                    continue
+                if not self._bindings(cut.result, use) and (lost := self._lost_variable(cut, use, set())):
+                    removers, _ = cut.sides(at for at in cut.base.indexes if name.encode() in cut.lines[at].text)
+                    yield _tie(cut, index, name, lost)._replace(kept=removers)
+                    break
 
     def _first_tie(self, cut: Cut, uses: Iterable[Mention]) -> Tie | None:
         found: dict[object, _Lost | None] = {}
@@ -178,11 +192,12 @@ class _Family:
             if bindings:
                 return None
             return self._lost_at_top([cut], use.name) or self._lost_in([cut], use.name, (Role.BINDS,))
-        if not bindings <= origin.rows.keys():
-            return None  # the result has another version of the definition
-        for original in self._in(origin).get(use.name, ()):
+        mentions = self._in(origin).get(use.name, ())
+        for original in mentions:
             if original.role is not Role.USES or original.row != origin.rows[index]:
                 continue
+            if not bindings <= {origin.indexes[other.row] for other in mentions if original.sees(other)}:
+                continue  # the result has another version of the definition, and not one that was shadowed
             meant = self._bindings(origin, original)
             if meant and not any(binding in cut.result.rows for binding in meant):
                 return _Lost(cut, min(meant), origin is cut.whole)
@@ -344,6 +359,14 @@ def _words_at_risk(cuts: Sequence[Cut], dropped: set[str]) -> dict[str, set[str]
         lost = removed if _is_rewound(cut) else dropped
         at_risk[cut.path] = lost and words_at(cut, _brought_lines(cut)) & lost
     return at_risk
+
+
+def _replaced_words(cut: Cut) -> set[str]:
+    """The words that a change which stays has removed from the file, and one that is left out has added."""
+    if cut.is_earlier or not cut.is_divided:
+        return set()
+    kept = cut.result.rows.keys()
+    return words_at(cut, cut.base.rows.keys() - kept) & words_at(cut, cut.whole.rows.keys() - kept)
 
 
 def _is_rewound(cut: Cut) -> bool:

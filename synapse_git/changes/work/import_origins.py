@@ -115,7 +115,7 @@ def _supplies(file: OtherFile, family: str, entry: Imported, staying: Strip) -> 
 
 
 def _offered(path: str, texts: Sequence[bytes], names: Sequence[str]) -> set[tuple[str, Role]]:
-    offered = set()
+    offered: set[tuple[str, Role]] = set()
     for mention in parsers.mentions(path, b"".join(texts), names):
         if mention.role in (Role.BINDS, Role.EXPORTS) and not mention.scopes:
             offered.add((mention.name, mention.role))

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
+from synapse_git.history.lines.writers import Writers
 
 IsSeparate = Callable[[Line, TouchUp], bool]
 """Is this rename in this line to be a change of its own?"""
@@ -25,7 +26,8 @@ def separated(lines: Sequence[Line], is_separate: IsSeparate) -> list[Line]:
         if reads_as(group, line.touch_up.after):
             result += [*lines[done:index], *_separated_group(group, line.touch_up, is_separate)]
             done = index + len(group)
-    return [*result, *lines[done:]]
+    crossed = {(line.removed_by, line.added_by) for line in set(result).difference(lines) if line.removed_by}
+    return _without_crossings([*result, *lines[done:]], crossed)
 
 
 def reads_as(group: Sequence[Line], texts: Sequence[bytes]) -> bool:
@@ -49,6 +51,20 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     if not overlap(touch_up.by, renamers):  # a third writer has touched up the renamed lines
         present[0] = present[0]._replace(touch_up=replace(touch_up, earlier=(None,) * len(touch_up.before)))
     return [*written, *present]
+
+
+def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writers]]) -> list[Line]:
+    """Where a rename now comes after an edit, it no longer changes HEAD's line. ``crossed``: renamers and editors."""
+    result: list[Line] = []
+    for line in lines:
+        is_repeated = line.is_crossing and bool(result) and not result[-1].added_by
+        if is_repeated and any(
+            overlap(line.added_by, one) and overlap(line.removed_by, other) for one, other in crossed
+        ):
+            result[-1] = result[-1]._replace(removed_by=line.removed_by)
+        else:
+            result.append(line)
+    return result
 
 
 def _with_ending_of(last: bytes, touch_up: TouchUp) -> Sequence[bytes]:

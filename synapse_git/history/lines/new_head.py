@@ -6,10 +6,11 @@ A new diff may align equal or moved lines in another way than their writers did.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from itertools import combinations
 
 from synapse_git.history.lines import import_owners, line_matching, line_owners, line_renames
+from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writers
@@ -23,9 +24,13 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     if (result := _by_writers(lines, head)) is not None:
         return result
     # A commit may have taken a line without another's rename, or only some names of an import.
-    restated = import_owners.by_way_of(_with_renames_left_out(lines, head), head, is_head=True)
-    if restated != lines and (result := _by_writers(restated, head)) is not None:
-        return result
+    # A line that it has moved is new only if the removed ones are not counted. That is tried, but never assumed.
+    unchanged = [line.text for line in lines if not line_owners.is_changed(line)]
+    for old_texts in (unchanged, _head_of(lines)):
+        gained = Counter(map(fingerprint, head)) - Counter(map(fingerprint, old_texts))
+        restated = import_owners.by_way_of(_with_renames_left_out(lines, gained), head, is_head=True)
+        if restated != lines and (result := _by_writers(restated, head)) is not None:
+            return result
     lines = restated
     by_diff = line_owners.diffed_against(lines, head)
     if not _unowned(by_diff):
@@ -43,16 +48,14 @@ def _by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | No
     return None
 
 
-def _with_renames_left_out(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
-    """Where ``head`` has gained a line as it was before a rename, the renamed line is the renamer's."""
-    gained = Counter(map(line_matching.fingerprint, head)) - Counter(map(line_matching.fingerprint, _head_of(lines)))
+def _with_renames_left_out(lines: Sequence[Line], gained: Collection[bytes]) -> list[Line]:
+    """Where HEAD has gained a line as it was before a rename, the renamed line is the renamer's."""
 
     def is_separate(_: Line, touch_up: TouchUp) -> bool:
         for step in touch_up.with_earlier():
-            replaced = set(map(line_matching.fingerprint, step.before)) - set(
-                map(line_matching.fingerprint, step.after)
-            )
-            if step.renames() and not replaced.isdisjoint(gained):
+            before, after = set(map(fingerprint, step.before)), set(map(fingerprint, step.after))
+            has_old_text = any(text in gained for text in before - after)
+            if step.renames() and has_old_text and not any(text in gained for text in after - before):
                 return True
         return False
 

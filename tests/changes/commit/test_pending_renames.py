@@ -77,3 +77,18 @@ def test_a_new_name_is_noticed_in_a_key_and_without_a_parser(box):
     repo.run("ben", "perl -pi -e s/price/cost/ a.*")
     repo.run("ana", """echo 'puts cost' >>a.rb; echo 'row["cost"]' >>a.py; echo 'cost = 1  # "cost"' >free.py""")
     assert [tie.place for tie in plan(repo, "ana").ties] == ["a.py:3", "a.rb:4"]
+
+
+@pytest.mark.parametrize(
+    "anas",
+    [
+        "old = 1\nx = 2\ny = 3\nprint(old, 4)\n",
+        "x = 2\ny = 3\nold = 1\nprint(\n    old,\n    4,\n)\n",
+    ],
+)
+def test_the_rename_of_a_joined_or_moved_line_stays_the_renamers(box, anas):
+    repo = Recorded(box, {"a.py": "old = 1\nx = 2\ny = 3\nprint(\n    old,\n    4,\n)\n"})
+    repo.write("ana", "a.py", anas)
+    repo.run("ben", "perl -pi -e s/old/new/ a.py")
+    assert commit(repo, "ana") == {"a.py": anas}
+    assert commit(repo, "ben") == {"a.py": anas.replace("old", "new")}

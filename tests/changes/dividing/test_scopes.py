@@ -18,6 +18,7 @@ TIED = {
     "increment.py": "def f():|A+    N = 0|    pass|B+    N += 1",
     "assigned_later.py": "def f():|A+    N = 0|    pass|B+    print(N)|    N = 1",
     "removed.py": "B-def N(): ...|def f(N): ...|A-N()",
+    "replaced.py": "A+from m import N|x = 1|B-def N(): ...|N()",
     "newer_syntax.py": "A+def N(): ...|def f[T = int](N): ...|B+N()",
     "self.py": "class A:|    def N(self): ...|class B:|A+    def N(self): ...|    x = 1|B+    def f(self): self.N()",
     "instance.py": "class Cart:|A+    def N(self): ...|    x = 1|def N(): ...|c = Cart()|B+c.N()",
