@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
@@ -89,13 +89,13 @@ def rewritten(block: Sequence[Line]) -> set[Line]:
 # ---- commit ----
 
 
-def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Iterable[int] = ()) -> Selection:
+def to_commit(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> Selection:
     """The chosen writers' changes. A line of theirs that another has only deleted stays out.
 
-    ``needed``: the indexes of lines that go in even then.
+    ``needed``: lines of theirs that go in, whatever another has done to them.
     """
-    lines = as_committed(lines, chosen)
-    deleted = _only_deleted(lines).difference(needed)
+    lines = as_committed(lines, chosen, needed)
+    deleted = {index for index in _only_deleted(lines) if lines[index] not in needed}
     kept = []
     for index, line in enumerate(lines):
         is_added = not line.added_by or any(map(chosen, line.added_by))
@@ -119,17 +119,23 @@ def _only_deleted(lines: Sequence[Line]) -> set[int]:
             line = lines[index]
             if line.added_by and line.removed_by and not line.is_moved and line not in replaced:
                 deleted.add(index)
+    # Without a renamed line of HEAD, the renamer's commit would have the other's deletion.
+    for index in line_refactorings.replaced(lines) if deleted else ():
+        if lines[index].added_by != lines[index].removed_by:
+            deleted.discard(index)
     return deleted
 
 
-def as_committed(lines: Sequence[Line], chosen: Chosen) -> list[Line]:
+def as_committed(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> list[Line]:
     """``lines`` with the owners that a commit of the chosen writers goes by.
 
     Whoever has replaced a refactored line counts as having replaced HEAD's, so the refactoring goes along with it.
-    But a commit of the renamer alone has its whole rename.
+    But a commit of the renamer alone has its whole rename. ``needed``: as in `to_commit`.
     """
     result = list(lines)
     for index in line_refactorings.replaced(lines):
+        if lines[index] in needed:
+            continue
         if any(map(chosen, lines[index].removed_by)) or not _is_needed_alone(lines, index):
             _skip_refactoring(result, index)
     return result

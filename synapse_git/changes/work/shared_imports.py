@@ -26,12 +26,12 @@ class Shared(NamedTuple):
     """A file with its imports divided.
 
     ``taken``: the names that the result imports although their writers are left out, each with those.
-    ``restored``: the indexes of lines that the result needs although another writer has removed their names.
+    ``restored``: the lines that the result needs although another writer has removed their names.
     """
 
     lines: Sequence[Line]
     taken: Mapping[str, Writers]
-    restored: Collection[int] = ()
+    restored: Collection[Line] = ()
 
 
 def share(path: str, lines: Sequence[Line], staying: Strip, files: OtherFiles, *, is_undo: bool = False) -> Shared:
@@ -58,7 +58,7 @@ def share(path: str, lines: Sequence[Line], staying: Strip, files: OtherFiles, *
                 taken[entry.alias.decode(errors="replace")] = changed.changes[entry]
     has_retractions = any(changed.retracted for changed in statements)
     restored = import_owners.built_on(result, with_retractions=True) if has_retractions else set()
-    return Shared(_with_blank_lines(result, staying), taken, restored)
+    return Shared(_with_blank_lines(result, staying), taken, {result[index] for index in restored})
 
 
 def keep_committed(lines: Sequence[Line], staying: Strip, head: bytes, keepers: Writers) -> Sequence[Line]:

@@ -55,15 +55,25 @@ def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
 def replaced(lines: Sequence[Line]) -> Iterator[int]:
     """The indexes of such lines in whose place another writer has put its own. HEAD's line stands before each.
 
-    One that was only reformatted also counts if it was removed without a replacement.
+    One that was only reformatted or renamed also counts if it was removed without a replacement.
     """
     for index, (original, line) in enumerate(pairwise(lines), start=1):
         is_chain = not original.added_by and line.removed_by and line_order.overlap(original.removed_by, line.added_by)
         if not is_chain:
             continue
         needs_no_replacement = line.is_crossing or is_reformatted(original, line)
-        if needs_no_replacement or (among([original, line]) and _has_replacement(lines, index)):
+        if not (needs_no_replacement or among([original, line])):
+            continue
+        if needs_no_replacement or _has_replacement(lines, index) or _is_part_of_rename(lines, index):
             yield index
+
+
+def _is_part_of_rename(lines: Sequence[Line], index: int) -> bool:
+    """Has the writer of this removed line put its new names into other lines too, which are still there?"""
+    original, line = lines[index - 1 : index + 1]
+    new_names = {swap.new for swap in line_touch_ups.swaps(original.text, line.text) or ()}
+    others = [other.text for other in lines if other.added_by == line.added_by and not other.removed_by]
+    return bool(new_names) and new_names <= line_touch_ups.names_in(b" ".join(others))
 
 
 def _is_refactoring(original: bytes, text: bytes, renames: set[Swap]) -> bool:

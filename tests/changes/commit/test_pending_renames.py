@@ -82,7 +82,7 @@ def test_a_new_name_is_noticed_in_a_key_and_without_a_parser(box):
 @pytest.mark.parametrize(
     "anas",
     [
-        "old = 1\nx = 2\ny = 3\nprint(old, 4)\n",
+        "old=1\nx = 2\ny = 3\nprint(old, 4)\n",
         "x = 2\ny = 3\nold = 1\nprint(\n    old,\n    4,\n)\n",
     ],
 )
@@ -92,3 +92,12 @@ def test_the_rename_of_a_joined_or_moved_line_stays_the_renamers(box, anas):
     repo.run("ben", "perl -pi -e s/old/new/ a.py")
     assert commit(repo, "ana") == {"a.py": anas}
     assert commit(repo, "ben") == {"a.py": anas.replace("old", "new")}
+
+
+def test_the_deletion_of_a_renamed_line_is_not_the_renamers(box):
+    repo = Recorded(box, {"a.py": "old = 1\nx = 2\nprint(old)\n"})
+    repo.run("ben", "perl -pi -e s/old/new/ a.py")
+    repo.edit("ana", "a.py", "print(new)\n", "")
+    assert plan(repo, "ana").parts[0].blob.content == b"old = 1\nx = 2\n"
+    assert commit(repo, "ben") == {"a.py": "new = 1\nx = 2\nprint(new)\n"}
+    assert commit(repo, "ana") == {"a.py": "new = 1\nx = 2\n"}
