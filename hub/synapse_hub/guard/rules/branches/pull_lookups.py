@@ -7,11 +7,13 @@ Functions may raise `CheckoutError`.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from dataclasses import replace
 
 from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
-from synapse_git.repo import git, mainlines, refs, remotes
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import git, mainlines, partial_clones, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules.branches import rev_lists
@@ -88,6 +90,16 @@ def of_rebase(scene: Scene, here: Checkout, move: HeadMove, cleared: Collection[
     return replace(move, update=_update(scene, here, source, incoming_files(here, source), cleared))
 
 
+def foreseen_conflicts(here: Checkout, merge: Merges) -> tuple[str, ...]:
+    """List the files at which a merge or pick would stop. What a partial clone lacks counts as not fetched."""
+    try:
+        return merge_conflicts.predict(here.root, merge.verb, merge.revisions, merge.mainline)
+    except CheckoutError:
+        if merge.verb == "merge" and partial_clones.is_partial(here.common_dir):
+            return ()
+        raise
+
+
 def incoming_files(here: Checkout, source: str) -> frozenset[str]:
     """List the files that a merge of ``source`` changes."""
     return changed_files(here, f"HEAD...{source}")
@@ -126,7 +138,9 @@ def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str],
     in_the_way = incoming.intersection(scene.files_of(here, Relation.DOUBTFUL, *rights.LIVE))
     conflicts: tuple[str, ...] = ()
     if incoming and not is_forward:
-        conflicts = merge_conflicts.predict(here.root, "merge", [source])
+        # An error would leave the whole call unchecked, with its rebase or autostash. A conflict is reported later.
+        with suppress(CheckoutError):
+            conflicts = merge_conflicts.predict(here.root, "merge", [source])
         if _has_tracked_work(scene, here, *_ACTIVE):
             # Whoever's file makes a true merge fail, Git then resets all files and applies a stash of its own.
             uncommitted = _still_uncommitted(scene, here) - set(cleared)
@@ -142,6 +156,7 @@ def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str],
         in_the_way=tuple(sorted(in_the_way)),
         conflicts=conflicts,
         landing="" if cannot_land else landing_name(here, source),
+        is_upstream=bool(_as_upstream(here, source)),
         is_forward=is_forward,
         is_linear=rebases or only_forward,
     )

@@ -99,12 +99,17 @@ def _instead_of_update(move: HeadMove, update: Update) -> list[str]:
         return [around_conflict(place, update.conflicts, update.landing)]
     if update.in_the_way:
         return [land_beneath(place, update.landing)] if update.landing else []
-    if update.is_linear and not update.is_forward:
-        if not update.landing:
-            return []
+    ways = []
+    if update.landing and update.is_upstream:  # unlike a pull, this also works if newer commits change their files
         land = f"{_ours(place)} land {texts.shell_operand(update.landing)}"
-        return [f"To update the branch beneath the uncommitted lines:  {_git_in(place)} fetch -q && {land}"]
+        ways.append(f"To update the branch beneath the uncommitted lines:  {_git_in(place)} fetch -q && {land}")
+    if update.is_forward or not update.is_linear:
+        ways.append(_plain_merge(move, update))
+    return ways
 
+
+def _plain_merge(move: HeadMove, update: Update) -> str:
+    """The refused command without its rebase and its autostash."""
     options = ["--no-autostash", "--ff-only" if update.is_linear else "--no-edit"]
     is_pull = move.effect.how == "pull" and move.effect.brings != UNKNOWN_REVISION
     if update.source == "@{upstream}":
@@ -113,7 +118,7 @@ def _instead_of_update(move: HeadMove, update: Update) -> list[str]:
         command = with_options("pull --no-rebase", [*options, *move.effect.target.split("/", 1)])
     else:
         command = with_options("merge", [*options, update.source])
-    return [f"This leaves their files alone:  {_git_in(place)} {command}"]
+    return f"By the last fetch, this leaves their files alone:  {_git_in(move.place)} {command}"
 
 
 def land_beneath(place: Place, landing: str) -> str:

@@ -64,6 +64,8 @@ def _wait_for_writers(move: HeadMove, reader: Reader) -> str:
 
 def _holder_ways(decision: Decision, reader: Reader) -> Sequence[str]:
     """Advise on one holder: the first whose work or claim has caused the verdict."""
+    if any(map(_has_other_update, decision.rulings)):
+        return ()  # a message would only cost both agents a call
     for ruling in decision.rulings:
         if ruling.verdict is Verdict.FINAL:
             ways = _about_final(ruling, reader, is_alone=len(decision.rulings) == 1)
@@ -74,6 +76,12 @@ def _holder_ways(decision: Decision, reader: Reader) -> Sequence[str]:
         if ways:
             return ways
     return ()
+
+
+def _has_other_update(ruling: Ruling) -> bool:
+    """Is it a refused pull for which the agent gets another command?"""
+    move = ruling.objection.fact
+    return isinstance(move, HeadMove) and bool(move.update and advice.instead_of_moving_head(move))
 
 
 def _about_final(ruling: Ruling, reader: Reader, *, is_alone: bool) -> Sequence[str]:

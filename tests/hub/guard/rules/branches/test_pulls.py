@@ -84,7 +84,10 @@ def test_a_pull_that_fails_over_a_working_agents_file_leads_to_land(box, agents)
     assert ("rewritten text" in writer.heard_by_next_call()) == was_rewritten
     assert way == "synapse-git land origin/main"
     for command in (MERGING_PULL, "git merge origin/main", "git pull --rebase --autostash"):
-        assert way in puller.dry_run(command).refusal
+        refusal = puller.dry_run(command).refusal
+        assert way in refusal and "synapse-git send" not in refusal
+    puller.run(f"{way} && git push -q")
+    assert {"ten", "more"} <= set((box.cwd / "text").read_text().splitlines())
 
 
 def test_both_hear_of_an_unforeseen_conflict_while_it_lasts(box, agents):
@@ -109,3 +112,13 @@ def test_both_hear_of_an_unforeseen_change_of_a_claimed_file(box, agents):
     assert "src/b.py" in writer.heard_by_next_call()
     writer.run(re.search("git restore.*", told)[0])
     assert "more" not in (box.cwd / "src/b.py").read_text()
+
+
+def test_a_partial_clone_that_lacks_the_new_versions_is_still_checked(box, agents):
+    puller, _ = agents
+    box.done("git", "-C", "../origin.git", "config", "uploadpack.allowFilter", "true")
+    for path in ("src/a.py", "text"):
+        colleague_changes(box, path, fetched=False)
+    box.done("git", "fetch", "-q", "--filter=blob:none", "origin")
+    for command in ("git pull --rebase --autostash", "git merge origin/main"):
+        assert "text are in its way" in puller.dry_run(command).refusal
