@@ -11,8 +11,12 @@ from synapse_git.changes.work import moves
 from synapse_git.changes.work.moves import Move
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.writers import NOBODY
+from synapse_git.languages import parsers
+from synapse_git.languages.symbols import Form
 
 NEEDS_MOVE = "this change is in code that was moved, and needs that move"
+# In these languages, the files of a package see each other's definitions without an import.
+_WITH_PACKAGES = ("Go", "Java")
 
 
 def added_to(ties: Sequence[Tie], cuts: Sequence[Cut]) -> list[Tie]:
@@ -25,6 +29,7 @@ def added_to(ties: Sequence[Tie], cuts: Sequence[Cut]) -> list[Tie]:
             if move.is_pure(destination.stays):
                 result = [tie for tie in result if not _only_touches(tie, destination, move)]
             result += _left_behind(source, move)
+            result += _missing_names(source, destination)
         elif waiting := _waiting(destination, move):
             result = [tie for tie in result if not _follows_from(tie, move)]
             result.append(waiting)
@@ -37,6 +42,29 @@ def _left_behind(source: Cut, move: Move) -> Iterator[Tie]:
     if left_out and not source.is_earlier:
         line = source.line_number(move.source.start)
         yield Tie(source.path, line, "move", move.movers, left_out, moved_blocks.MOVED)
+
+
+def _missing_names(source: Cut, destination: Cut) -> Iterator[Tie]:
+    """Tie the move to the removal of a line that needs a name from the old file. The mover saw no use to import it."""
+    result = destination.result
+    returning = {index for index in result.indexes if destination.lines[index].is_moved}
+    if not returning or source is destination:
+        return
+    before, after = source.base.source.declarations(), result.source.declarations()
+    if before is None or after is None:
+        return
+    has_packages = parsers.language(source.path) in _WITH_PACKAGES
+    names = set()
+    for definition in before.definitions:
+        if not definition.owner and (definition.is_import or not has_packages):
+            names.add(definition.name)
+    names.difference_update(definition.name for definition in after.definitions if not definition.owner)
+    for use in result.source.uses(names):
+        index = result.indexes[use.row]
+        if use.form is Form.PLAIN and index in returning:
+            line = destination.lines[index]
+            detail = f"as it is committed, the moved code uses {use.name}, which this file lacks"
+            yield Tie(destination.path, destination.line_number(index), "name", line.added_by, line.removed_by, detail)
 
 
 def _waiting(destination: Cut, move: Move) -> Tie | None:

@@ -85,7 +85,27 @@ class _Units:
             anchor = self._anchor(cut.result, index)
             if expected and anchor and not any(map(anchor.fits, expected)):
                 return False
-        return not any(self._loses_sibling(index) for index in block)
+        return not any(self._loses_sibling(index) or self._is_at_a_split(index, block) for index in block)
+
+    def _is_at_a_split(self, index: int, block: range) -> bool:
+        """Is an added line among left-out lines that cut its function in two, as when its end is extracted?
+
+        Nothing then tells whether it belongs above or below the code that has gone to the other function.
+        """
+        cut = self._cut
+        line = cut.lines[index]
+        is_new = line.added_by and index not in self._originals and is_significant(line.text)
+        if not (is_new and index in cut.result.rows and index in cut.whole.rows):
+            return False
+        anchor = self._anchor(cut.result, index)
+        if anchor is None or anchor.row < 0:
+            return False
+        for neighbour in self._neighbours(block):
+            if neighbour in cut.result.rows and neighbour in cut.whole.rows:
+                in_result, in_whole = self._anchor(cut.result, neighbour), self._anchor(cut.whole, neighbour)
+                if in_result and in_whole and in_result.row == anchor.row != in_whole.row:
+                    return True
+        return False
 
     def _loses_sibling(self, index: int) -> bool:
         """Has an added line a neighbour in its block that is in another block without the changes that are left out?

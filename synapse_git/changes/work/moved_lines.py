@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
-from synapse_git.history.lines import equal_blocks, line_owners
+from synapse_git.history.lines import equal_blocks, line_owners, line_touch_ups
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
@@ -32,7 +32,8 @@ def marked(lines: list[Line], other_files: Callable[[], Sequence[Sequence[Line]]
         return lines
     result = list(lines)
     for movers in possible_movers:
-        for index in _moved_and_removed(lines, movers, other_files()):
+        moved = list(_moved_and_removed(lines, movers, other_files()))
+        for index in (*moved, *_imports_for(moved, lines, movers)):
             result[index] = lines[index]._replace(is_moved=True)
     return result
 
@@ -54,6 +55,20 @@ def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequ
         is_only_reformatted = source.run == 0 and _are_in_one_hunk(lines, cut_here[source.row], index)
         if not is_only_reformatted:
             yield index
+
+
+def _imports_for(moved: Sequence[int], lines: Sequence[Line], movers: Writers) -> Iterator[int]:
+    """Find the imports that came with the ``moved`` lines, and were removed along with their last use."""
+    if not moved:
+        return
+    needed = line_touch_ups.names_in(b" ".join(lines[index].text for index in moved))
+    needed -= line_touch_ups.names_in(b" ".join(line_owners.current(lines)))
+    for index, line in enumerate(lines):
+        if line.removed_by and overlap(line.added_by, movers):
+            names = line_touch_ups.names_in(line.text)
+            is_entry_of_a_list = len(names) == 1
+            if names & needed and (is_entry_of_a_list or equal_blocks.is_import(line.text)):
+                yield index
 
 
 def _cut_by(movers: Writers, lines: Sequence[Line]) -> list[int]:

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from synapse_git.history.lines import line_matching
+from synapse_git.history.lines.definition_diff import defined_name
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 
 _MIN_LINES = 3
@@ -19,7 +20,6 @@ _MIN_LINES = 3
 _IMPORT = re.compile(
     rb"\s*(import\b|#include\b|from\s+\S+\s+import\b|(use|using)\s.*[;{]\s*$|use\s+[A-Z]\S*\s*$)|.*\brequire\("
 )
-_DEFINITION = re.compile(rb"\s*(?:(?:export|pub|async) +)*(?:def|class|function|func|fn) +[A-Za-z_]")
 # A definition that moves to another module often gets one of these.
 _VISIBILITY = re.compile(rb"^\s*(?:export|pub) +")
 # Bounds for very repetitive text: the places that are tried for one block, and the rounds of matching.
@@ -58,6 +58,10 @@ def changed_rows(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[r
 def code_of(text: bytes) -> bytes:
     """Reduce a line to what a move keeps of it: its fingerprint, without a word that exports it."""
     return fingerprint(_VISIBILITY.sub(b"", text))
+
+
+def is_import(text: bytes) -> bool:
+    return bool(_IMPORT.match(text))
 
 
 def has_block(texts: Sequence[bytes]) -> bool:
@@ -139,6 +143,6 @@ def _blocks(old: _Side, new: _Side) -> Iterator[_Block]:
 
 
 def _weight(text: bytes) -> int:
-    if not is_significant(text) or _IMPORT.match(text):
+    if not is_significant(text) or is_import(text):
         return 0
-    return 2 if _DEFINITION.match(text) else 1
+    return 2 if defined_name(text) else 1

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import repo_paths
-from synapse_git.history.lines import carried_removals, equal_blocks, line_order, line_owners
+from synapse_git.history.lines import carried_removals, definition_diff, equal_blocks, line_order, line_owners
 from synapse_git.history.lines.carried_removals import Removal
 from synapse_git.history.lines.equal_blocks import Position
 from synapse_git.history.lines.line_owners import FRESH, Line
@@ -117,8 +117,11 @@ class _MoversFiles:
         for draft in drafts:
             present = _present(self._lines(draft.path))
             rows = {row for row, line in enumerate(present) if line.added_by == FRESH}
-            for _, added in equal_blocks.changed_rows(draft.old.texts or (), line_owners.current(present)):
+            shift = 0
+            for start, end, new in definition_diff.hunks(draft.old.texts or (), line_owners.current(present)):
+                added = range(start + shift, start + shift + len(new))
                 rows.update(row for row in added if present[row].added_by)
+                shift += len(new) - (end - start)
             pastes += self._pastes(draft.path, rows)
         return pastes
 
