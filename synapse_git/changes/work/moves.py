@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.work import separation
+from synapse_git.changes.work import moved_lines, separation
 from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.equal_blocks import code_of
 from synapse_git.history.lines.line_matching import indentation, is_significant
@@ -29,6 +29,14 @@ class Block(NamedTuple):
     lines: Sequence[Line]
 
 
+class _Edit(NamedTuple):
+    """Others have replaced the source's line ``original`` by the one ``at`` this index of the destination's file."""
+
+    original: Line
+    at: int
+    writers: Writers
+
+
 class Move(NamedTuple):
     """A block of HEAD that ``movers`` have taken to another place.
 
@@ -44,12 +52,12 @@ class Move(NamedTuple):
 
     def edits(self) -> Writers:
         """The others who had edited a line of the code. The old text is at the source, the new at the destination."""
-        return NOBODY.union(*self._edits_of(self.source.lines).values())
+        return NOBODY.union(*(edit.writers for edit in self._edits()))
 
     def removals(self) -> Writers:
         """The others whose removed lines would stay behind at the source without their changes."""
         behind = [line for line in self.source.lines if not line.added_by and not self._is_carried(line)]
-        removers = NOBODY.union(*self._edits_of(behind).values())
+        removers = NOBODY.union(*(edit.writers for edit in self._edits() if not self._is_carried(edit.original)))
         for index in self._inside(behind):
             removers |= self._others(behind[index].removed_by)
         return removers
@@ -58,7 +66,7 @@ class Move(NamedTuple):
         """Find the others' changes that need the move. Returns their writers, by index in the destination's file."""
         # Such a deletion was made before the move, and so can be committed at the old place.
         removed_at_source = {_code(line) for line in self.source.lines if self._is_carried(line)}
-        changes = self._edits_of(self.source.lines)
+        changes = {edit.at: edit.writers for edit in self._edits()}
         for index in self._inside(self.destination.lines):
             line = self.destination.lines[index]
             if not line.removed_by and self._is_foreign(line.added_by):
@@ -82,19 +90,16 @@ class Move(NamedTuple):
                 return False
         return True
 
-    def _edits_of(self, source_lines: Sequence[Line]) -> dict[int, Writers]:
-        """Find the others' new versions of these lines. Returns their writers, by index in the destination's file."""
-        old = [line for line in source_lines if not line.added_by and self._others(line.removed_by)]
+    def _edits(self) -> Iterator[_Edit]:
+        old = [line for line in self.source.lines if not line.added_by and self._others(line.removed_by)]
         new = []
         for index, line in enumerate(self.destination.lines, self.destination.start):
             if not line.removed_by and self._is_foreign(line.added_by):
                 new.append((index, line))
-        editors = {}
         for at_old, at_new in line_matching.edited_pairs([line.text for line in old], [line.text for _, line in new]):
             index, line = new[at_new]
             if overlap(old[at_old].removed_by, line.added_by):
-                editors[index] = line.added_by
-        return editors
+                yield _Edit(old[at_old], index, line.added_by)
 
     def _inside(self, lines: Sequence[Line]) -> list[int]:
         """List the indexes of the significant lines among the moved ones, and of those nested in their last block."""
@@ -187,11 +192,7 @@ class _Arrivals:
 
 
 def _code(line: Line) -> bytes:
-    """The fingerprint of a line as it was moved, before anybody renamed something in it."""
-    if line.touch_up and line.added_by and not line.is_crossing:
-        *_, first = line.touch_up.with_earlier()
-        return code_of(first.before[0])
-    return code_of(line.text)
+    return code_of(moved_lines.text_as_moved(line))
 
 
 def _identity(writer: Writer) -> str:

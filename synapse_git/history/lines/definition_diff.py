@@ -28,7 +28,7 @@ def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
     if len(plain) < 2 or not _moves_a_definition(old, plain):
         return plain
     # A name that only one side has may have been renamed, so all those count as one.
-    common = _names(old) & _names(new)
+    common = defined_names(old) & defined_names(new)
     found = []
     for start, end, added in line_matching.hunks(_labelled(old, common), _labelled(new, common)):
         found.append(Hunk(start, end, [text.rpartition(b"\0")[0] + _end_of(text) for text in added]))
@@ -55,13 +55,13 @@ def _moves_a_definition(old: Sequence[bytes], changes: Sequence[Hunk]) -> bool:
     leaving: set[bytes] = set()
     arriving: set[bytes] = set()
     for start, end, new in changes:
-        before, after = _names(old[start:end]), _names(new)
+        before, after = defined_names(old[start:end]), defined_names(new)
         leaving |= before - after
         arriving |= after - before
     return not leaving.isdisjoint(arriving)
 
 
-def _names(texts: Iterable[bytes]) -> set[bytes]:
+def defined_names(texts: Iterable[bytes]) -> set[bytes]:
     return set(map(defined_name, texts)) - {b""}
 
 
