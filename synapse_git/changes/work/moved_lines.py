@@ -25,14 +25,6 @@ def removed_from_head(ownership: Ownership) -> list[Line]:
     return removed
 
 
-def text_as_moved(line: Line) -> bytes:
-    """Return the text of an added line before anybody renamed something in it."""
-    if line.touch_up and line.added_by and not line.is_crossing:
-        *_, first = line.touch_up.with_earlier()
-        return first.before[0]
-    return line.text
-
-
 def marked(lines: list[Line], other_files: Callable[[], Sequence[Sequence[Line]]]) -> list[Line]:
     """Set `Line.is_moved`. ``other_files``: gives the lines of HEAD that each other file has lost."""
     possible_movers = {line.added_by for line in lines if line.added_by and line.removed_by}
@@ -55,7 +47,7 @@ def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequ
         texts = [file[index].text for index in _cut_by(movers, file)]
         if not removed_code.isdisjoint(map(fingerprint, texts)):
             cuts.append(texts)
-    pairs = equal_blocks.pair_lines(cuts, [[text_as_moved(lines[index]) for index in pasted]])
+    pairs = equal_blocks.pair_lines(cuts, [[lines[index].first_text for index in pasted]])
     for source, target in pairs.items():
         index = pasted[target.row]
         if not lines[index].removed_by:

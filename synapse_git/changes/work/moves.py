@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.work import moved_lines, separation
+from synapse_git.changes.work import separation
 from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.equal_blocks import code_of
 from synapse_git.history.lines.line_matching import indentation, is_significant
@@ -65,13 +65,13 @@ class Move(NamedTuple):
     def inner_changes(self) -> dict[int, Writers]:
         """Find the others' changes that need the move. Returns their writers, by index in the destination's file."""
         # Such a deletion was made before the move, and so can be committed at the old place.
-        removed_at_source = {_code(line) for line in self.source.lines if self._is_carried(line)}
+        removed_at_source = {code_of(line.first_text) for line in self.source.lines if self._is_carried(line)}
         changes = {edit.at: edit.writers for edit in self._edits()}
         for index in self._inside(self.destination.lines):
             line = self.destination.lines[index]
             if not line.removed_by and self._is_foreign(line.added_by):
                 changes[self.destination.start + index] = line.added_by
-            elif line.is_moved and _code(line) not in removed_at_source:
+            elif line.is_moved and code_of(line.first_text) not in removed_at_source:
                 changes[self.destination.start + index] = line.removed_by
         return changes
 
@@ -83,7 +83,7 @@ class Move(NamedTuple):
                 continue
             if index in inside:
                 is_in_result = stays(line.added_by) and not stays(line.removed_by)
-                is_moved = overlap(line.added_by, self.movers) and _code(line) in self.code
+                is_moved = overlap(line.added_by, self.movers) and code_of(line.first_text) in self.code
                 if is_in_result != is_moved:
                     return False
             elif not stays(line.removed_by or line.added_by):
@@ -105,7 +105,7 @@ class Move(NamedTuple):
         """List the indexes of the significant lines among the moved ones, and of those nested in their last block."""
         moved = []
         for index, line in enumerate(lines):
-            if overlap(line.added_by | line.removed_by, self.movers) and _code(line) in self.code:
+            if overlap(line.added_by | line.removed_by, self.movers) and code_of(line.first_text) in self.code:
                 moved.append(index)
         if not moved:
             return []
@@ -121,7 +121,7 @@ class Move(NamedTuple):
 
     def _is_carried(self, line: Line) -> bool:
         is_removed_by_both = overlap(line.removed_by, self.movers) and bool(self._others(line.removed_by))
-        return is_removed_by_both and _code(line) in self.carried
+        return is_removed_by_both and code_of(line.first_text) in self.carried
 
     def _others(self, owners: Writers) -> Writers:
         return frozenset(owner for owner in owners if not any(map(owner.overlaps, self.movers)))
@@ -154,7 +154,7 @@ class _Arrivals:
         self._block_numbers = defaultdict[tuple[str, bytes], set[int]](set)
         for number, block in enumerate(blocks):
             for line in block.lines:
-                code = _code(line)
+                code = code_of(line.first_text)
                 for adder in line.added_by:
                     self._block_numbers[_identity(adder), code].add(number)
                 if line.is_moved:
@@ -167,7 +167,7 @@ class _Arrivals:
         for line in block.lines:
             if line.added_by or not is_significant(line.text):
                 continue
-            code = _code(line)
+            code = code_of(line.first_text)
             # Whoever had reformatted a line before it moved has removed and added it too, but is no mover.
             carriers = self.carriers.get(code, NOBODY)
             movers = [remover for remover in line.removed_by if any(map(remover.overlaps, carriers))]
@@ -189,10 +189,6 @@ class _Arrivals:
                 shares[number] = frozenset(found[number])
                 moved |= found[number]
         return shares if 2 * len(moved) >= len(cut) else {}
-
-
-def _code(line: Line) -> bytes:
-    return code_of(moved_lines.text_as_moved(line))
 
 
 def _identity(writer: Writer) -> str:

@@ -164,12 +164,17 @@ class _MoversFiles:
     def _move(self, cut: CutBlock, path: str, indexes: Mapping[int, int]) -> None:
         """Record that rows of ``cut`` are in ``path`` now. ``indexes``: into that file's line owners, by row."""
         source, lines = repo_paths.from_bytes(cut.path), self._lines(path)
+        moved_again = set()
+        if source != path:
+            moved_again = self._owners.take_over_move(
+                source, {row: cut.lines[row] for row in sorted(indexes)}, self._mover
+            )
         for row, index in indexes.items():
             original = cut.lines[row]
             if not self._has_mover(lines[index].added_by):
                 continue  # a move within the file, or of the whole file, has kept the owners already
             if _is_foreign(original.added_by, self._mover):
-                self._owners.paste(path, index, original, original.added_by)
+                self._owners.paste(path, index, original, None if row in moved_again else original.added_by)
                 self._owners.forget_cut(source, original, self._mover)
             else:
                 self._owners.paste(path, index, original, None)

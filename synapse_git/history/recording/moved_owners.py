@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
+from synapse_git.history.lines import equal_blocks
 from synapse_git.history.lines.carried_removals import Removal
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_order import overlap
@@ -99,6 +100,30 @@ class MovedOwners:
         """Delete the record of an edit tool's cut as a rewrite. Undoing that would double the pasted line."""
         if self._file(path).delete_rewritten(original.text, FRESH | {mover}):
             self._changed.add(path)
+
+    def take_over_move(self, path: str, cut: Mapping[int, Line], mover: Writer) -> set[int]:
+        """Make ``mover`` the remover of committed code that another had only moved within ``path``.
+
+        Otherwise that writer's commit would take the code to the new file. Returns the rows of ``cut`` that have it.
+        """
+        file = self._file(path)
+        taken = set()
+        for adders in {line.added_by for line in cut.values()}:
+            if not adders or any(map(mover.overlaps, adders)):
+                continue
+            rows = [row for row, line in cut.items() if line.added_by == adders]
+            removed = [index for index in file.in_head if overlap(file.lines[index].removed_by, adders)]
+            old_texts = [file.lines[index].text for index in removed]
+            new_texts = [cut[row].first_text for row in rows]
+            pairs = equal_blocks.pair_lines([old_texts], [new_texts])
+            if any(old_texts[old.row] != new_texts[new.row] for old, new in pairs.items()):
+                continue  # it has reformatted the code, which stays its change
+            for old, new in pairs.items():
+                index = removed[old.row]
+                file.lines[index] = file.lines[index]._replace(removed_by=frozenset({mover}))
+                taken.add(rows[new.row])
+                self._changed.add(path)
+        return taken
 
     def carry(self, source: str, removal: Removal, mover: Writer, *, to: tuple[str, int], text: bytes) -> None:
         """Take a removed line from ``source`` along, as ``text``. ``to``: the path, and the index of the line below."""
