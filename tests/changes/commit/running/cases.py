@@ -94,18 +94,18 @@ class Case:
         before = self._head()
         refusal = self._commit(order[-1])
         after = self._head()
-        expected, found = self._tasks.program.behaviour(order), self._run(after)
+        expected, found = self._tasks.program.behaviours(order, self._writers), self._run(after)
         # A change of layout in another's lines, for one, leaves its writer nothing to commit.
-        if refusal and not (_NOTHING in refusal and found == expected):
+        if refusal and not (_NOTHING in refusal and found in expected):
             assert after == before
             self.refusals.append(f"{', '.join(order)}: {refusal}")
             return
         if not refusal:
             self.commit_count += 1
-        if found == expected:
+        if found in expected:
             self._commit_after(order)
         else:
-            self.faults.append(f"{', '.join(order)}: {_difference(expected, found)}")
+            self.faults.append(f"{', '.join(order)}: {_difference(expected[-1], found)}")
             self.log += [f"WRONG: {self.faults[-1]}", _diff(before, after)]
 
     def _commit_by_command(self, writer):

@@ -4,6 +4,7 @@ It shares no code with the product, and knows nothing of lines. Each function pa
 """
 
 from dataclasses import dataclass, field
+from itertools import product
 
 ARGUMENT = 3
 # A module imports only from earlier ones. `extra` has no file until something moves there.
@@ -43,6 +44,12 @@ class Statement:
     exists: Changeable
     callee: "Function | None" = None
 
+    def meaning(self, writers):
+        """Equal for two statements with the same text."""
+        if self.kind in ("double", "call"):
+            return self.kind, self.callee
+        return self.kind, self.number.with_only(writers)
+
     def apply(self, total, writers):
         number = self.number.with_only(writers)
         match self.kind:
@@ -80,6 +87,19 @@ class Function:
     def callees(self):
         return [statement.callee for statement in self.statements if statement.callee]
 
+    def equivalent_bodies(self, history):
+        """List the orders of its statements that give the same text after each writer of ``history``.
+
+        No file shows on which side of a deleted statement a later one was added, or which of two equal ones went.
+        """
+        bodies = [self.body]
+        for body in bodies:
+            for row in range(len(body) - 1):
+                swapped = [*body[:row], body[row + 1], body[row], *body[row + 2 :]]
+                if swapped not in bodies and _versions(swapped, history) == _versions(body, history):
+                    bodies.append(swapped)
+        return bodies
+
     def call(self, total, writers):
         if not self.exists.with_only(writers):
             raise MissingFunction(self.name.now)
@@ -89,12 +109,31 @@ class Function:
         return total
 
 
+def _versions(body, history):
+    versions = []
+    for done in range(len(history) + 1):
+        writers = history[:done]
+        versions.append([statement.meaning(writers) for statement in body if statement.exists.with_only(writers)])
+    return versions
+
+
 @dataclass
 class Program:
     functions: list = field(default_factory=list)
 
     def in_module(self, module):
         return [function for function in self.functions if function.module.now == module]
+
+    def behaviours(self, writers, history):
+        """List the `behaviour` of each program that would have had the same files. Mostly there is only one."""
+        choices = [function.equivalent_bodies(history) for function in self.functions]
+        found = []
+        # The real bodies come last, and so stay.
+        for bodies in reversed(list(product(*choices))):
+            for function, body in zip(self.functions, bodies, strict=True):
+                function.body = body
+            found.append(self.behaviour(writers))
+        return found
 
     def behaviour(self, writers):
         """Compute each public function's result with only these writers' changes. None if they cannot stand alone."""
