@@ -94,7 +94,7 @@ class Move(NamedTuple):
         old = [line for line in self.source.lines if not line.added_by and self._others(line.removed_by)]
         new = []
         for index, line in enumerate(self.destination.lines, self.destination.start):
-            if not line.removed_by and self._is_foreign(line.added_by):
+            if not line.removed_by and self._is_foreign(line.added_by) and is_significant(line.text):
                 new.append((index, line))
         for at_old, at_new in line_matching.edited_pairs([line.text for line in old], [line.text for _, line in new]):
             index, line = new[at_new]

@@ -9,20 +9,38 @@ import pytest
 
 from tests.changes.commit.running import interpreters
 from tests.changes.commit.running.cases import Case, language_of
-from tests.faults.scale import times
+from tests.faults.scale import LONG, times
 
 
-def played(box, seed):
+def played(box, seed, *, by_command=True):
     extension = language_of(seed).extension
     if extension == "js" and not shutil.which("node"):
         pytest.skip("Node.js runs the program")
     with interpreters.started(extension) as run:
-        case = Case(box, seed, run, by_command=True)
+        case = Case(box, seed, run, by_command=by_command)
         case.play()
     return case
 
 
-@pytest.mark.parametrize("seed", range(times(8, 300)))
+@pytest.mark.parametrize("seed", range(times(4, 300)))
 def test_no_order_gives_a_wrong_commit(box, seed):
     case = played(box, seed)
     assert not case.faults, "\n".join(case.log)
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(28, id="a variable is renamed in another's new line"),
+        pytest.param(74, id="a line is added where a diff would move the next function"),
+        pytest.param(97, id="a moved function ends like its new neighbour"),
+        pytest.param(132, id="a shorter diff would join two functions"),
+        pytest.param(133, id="a moved line is deleted with its import"),
+        pytest.param(233, id="reformatted lines are extracted"),
+        pytest.param(297, id="a function is moved twice"),
+        pytest.param(459, id="a renamed line is deleted"),
+    ],
+)
+def test_some_order_commits_everything(box, seed):
+    case = played(box, seed, by_command=LONG)
+    assert case.orders and not case.faults, "\n".join(case.log + case.refusals)

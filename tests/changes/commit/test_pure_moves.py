@@ -180,6 +180,24 @@ def test_your_move_in_one_step_is_pure_too(box, repo):
     check_commits(repo, to_new_file(CODE), to_new_file(changed), mover="you")
 
 
+def test_a_move_waits_for_the_deletion_that_made_an_import_needless(box):
+    code = CODE.replace("fragile = False", "folder = os.sep")
+    repo = Recorded(box, unmoved(f"import os\n\n\n{code}"))
+    changed = code.replace("    folder = os.sep\n", "")
+    repo.write("ana", "depot.py", unmoved(changed)["depot.py"])
+    by_script(repo, to_new_file(changed))
+    assert "the moved code uses os, which this file lacks" in commit(repo, "bob").err
+    assert (commit(repo, "ana").code, commit(repo, "bob").code, repo.status()) == (0, 0, [])
+
+
+def test_a_line_beside_the_call_of_extracted_code_waits_for_the_extraction(box):
+    repo = Recorded(box, {"m.py": "def send():\n    weigh()\n    stamp()\n    load()\n"})
+    repo.edit("bob", "m.py", "    stamp()", "    finish()\n\n\ndef finish():\n    stamp()")
+    repo.edit("ana", "m.py", "    finish()\n", "    finish()\n    report()\n")
+    assert "build on uncommitted ones of bob" in commit(repo, "ana").err
+    assert (commit(repo, "bob").code, commit(repo, "ana").code, repo.status()) == (0, 0, [])
+
+
 def test_a_file_is_split_and_deleted(box):
     repo = Recorded(box, {"depot.py": CODE})
     pure, both = to_two_files(CODE), to_two_files(change_code(repo, "an edit"))
