@@ -26,6 +26,8 @@ _SHARES = (
     "calls, with a question",
     "questions answered yes, needless",
     "questions answered yes, needless and with nothing else at stake",
+    "pulls beside a working agent, moved the branch",
+    "landings beside a working agent, moved the branch",
     *_CHANCES.values(),
 )
 

@@ -11,7 +11,7 @@ import pytest
 from tests.days import printed, programs, report, worlds
 from tests.days.limits import Finding
 from tests.days.play import Outcome, play, theme_of
-from tests.days.steps import approvals, background, overlaps
+from tests.days.steps import approvals, background, overlaps, updates
 from tests.days.steps.drawing import Theme
 
 SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
@@ -21,6 +21,7 @@ SHORT_DAYS = {18: 18, 155: 24}
 PLANNED_DAYS = {
     2: (overlaps.write_at_once, overlaps.fail_in_a_patch, background.commit_in_the_background),
     6: (approvals.sweep_up_an_idle_agents_work, approvals.withdraw_a_pushed_draft),
+    12: (updates.pull_beside_a_working_agent, updates.land_the_upstream_beneath_work),
 }
 ALL_DAYS = (*SEEDS, *SHORT_DAYS, *PLANNED_DAYS)
 
@@ -33,7 +34,7 @@ def outcome_of():
 
 def play_fixed(seed, directory):
     if seed in SHORT_DAYS:
-        return play(seed, directory, steps=SHORT_DAYS[seed], without=(approvals, background, overlaps))
+        return play(seed, directory, steps=SHORT_DAYS[seed], without=(approvals, background, overlaps, updates))
     if seed in PLANNED_DAYS:
         return play(seed, directory, plan=PLANNED_DAYS[seed])
     assert seed in SEEDS

@@ -14,6 +14,7 @@ from tests.days.steps import (
     person,
     sessions,
     undoing,
+    updates,
 )
 from tests.days.steps.drawing import STEPS
 
@@ -31,6 +32,7 @@ MODULES = (
     overlaps,
     background,
     approvals,
+    updates,
 )
 
 __all__ = ["MODULES", "STEPS"]

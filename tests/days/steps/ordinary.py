@@ -20,6 +20,7 @@ from tests.days.steps import (
     person,
     sessions,
     undoing,
+    updates,
 )
 from tests.days.steps.drawing import Impossible, a_working_agent, one_of
 
@@ -118,5 +119,8 @@ _ASSUMED = {
     approvals.sweep_up_an_idle_agents_work: 8,
     approvals.withdraw_a_pushed_draft: 2,
     approvals.have_an_agent_land: 2,
+    updates.pull_beside_a_working_agent: 8,
+    updates.land_the_upstream_beneath_work: 8,
+    updates.land_a_branch_beneath_work: 4,
 }
 WEIGHTS = _MEASURED | _ASSUMED
