@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import makers
 from synapse_git.landing.destinations.local_main import LocalMain
@@ -25,6 +25,7 @@ from synapse_git.repo.checkout import Checkout
 
 _MAX_ROUNDS = 5
 _MAKERS_TIMEOUT_S = 3.0
+_FRESH_FETCH_S = 60.0
 _POLL_S = 0.03
 
 
@@ -59,7 +60,9 @@ def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | Non
         question = plan and pull_plan.question(here, plan, caller)
     if plan is None:
         outcome.status = Status.ALREADY
-        outcome.notes = ["that goes by the last fetch. For newer commits, run this first: git fetch"]
+        outcome.notes = []
+        if files.written_at(f"{here.git_dir}/FETCH_HEAD") < time.time() - _FRESH_FETCH_S:
+            outcome.notes.append("that goes by the last fetch. For newer commits, run this first: git fetch")
         return True
     outcome.notes = [_describe(here, plan)]
     if steps is None:
@@ -123,6 +126,6 @@ def _wait_for_makers(invocation: Invocation, plan: PullPlan, tip: str) -> None:
 def _conflict(here: Checkout, plan: PullPlan, failure: NotLanded) -> NotLanded:
     names = texts.few([*map(repo_paths.show, failure.paths)], 10)
     verb = "rebase" if plan.method is Method.REBASE else "merge"
-    fix = f"Resolve that in a worktree, and push from there:  {pull_plan.in_a_worktree(here, plan, verb)}"
+    fix = f"Resolve that in a worktree:  {pull_plan.in_a_worktree(here, plan, verb)}"
     detail = f"it conflicts with commits of {plan.local.shown} in {names}"
     return NotLanded(Reason.CONFLICT, detail, fix, paths=failure.paths)

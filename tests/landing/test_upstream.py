@@ -59,9 +59,12 @@ def test_a_working_agents_commit_is_not_rebased_even_after_its_own_rebase(behind
     upstream(behind, "echo more >more")
     refused = behind.outcome("origin/main")
     assert agent.name in refused["detail"]
-    behind.sh(refused["fix"].partition(":  ")[2])
+    behind.sh("git -C ../up config receive.denyCurrentBranch updateInstead")
+    for line in refused["fix"].splitlines():
+        behind.sh(line.partition(":  ")[2])
     agent.event("Stop")
     assert behind.outcome("origin/main")["status"] == "landed"
+    assert behind.at("main") == behind.at("origin/main")
     agent.exit()
 
 

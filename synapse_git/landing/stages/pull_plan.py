@@ -21,7 +21,7 @@ from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages import landing_question
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.permission import Applicant, joined
-from synapse_git.repo import git, guard_settings
+from synapse_git.repo import git, guard_settings, remotes
 from synapse_git.repo.checkout import Checkout
 
 _OFF = ("false", "no", "off", "0")
@@ -88,10 +88,15 @@ def question(here: Checkout, plan: PullPlan, agent: Applicant) -> Question | Non
 
 
 def in_a_worktree(here: Checkout, plan: PullPlan, verb: str) -> str:
-    """The command that runs ``git VERB UPSTREAM`` on a copy of the branch, away from the uncommitted work."""
+    """Advise the command that runs ``git VERB UPSTREAM`` on a copy of the branch, and the push of its result."""
     place = texts.shell(f"{here.root}-{plan.local.commit[:7]}")
     add = f"git -C {texts.shell(here.root)} worktree add --detach {place}"
-    return f"{add} && git -C {place} {verb} {texts.shell(plan.fetched.name)}"
+    command = f"{add} && git -C {place} {verb} {texts.shell(plan.fetched.name)}"
+    target = remotes.upstream(here.common_dir, plan.local.name)
+    if target is None or target.name != plan.local.name:  # it only started from that branch
+        return command
+    push = f"git -C {place} push {texts.shell(target.remote)} {texts.shell('HEAD:' + target.name)}"
+    return f"{command}\n  To publish all commits of {plan.local.shown} from there:  {push}"
 
 
 def _setting(here: Checkout, key: str) -> str:
