@@ -15,8 +15,8 @@ from typing import Annotated, TypeVar
 import msgspec
 
 from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.constants import LANDING_JOURNAL
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.storage.location import LANDING_JOURNAL
 from synapse_git.repo import git
 
 _FORMAT = 1

@@ -15,9 +15,6 @@ WRITE_LOCK = "write.lock"
 DAMAGED = "damaged.db"
 DAMAGED_OBJECTS = "damaged-objects"
 
-LANDING_JOURNAL = "synapse/beneath/journal"
-"""In a checkout's git dir, while a landing beneath uncommitted work is unfinished."""
-
 
 def top(env: Mapping[str, str]) -> str:
     """The directory that holds all histories of this user."""

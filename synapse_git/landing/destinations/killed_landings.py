@@ -6,8 +6,8 @@ import os
 from collections.abc import Mapping
 
 from synapse_git.base import files
+from synapse_git.base.constants import LANDING_JOURNAL
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.storage.location import LANDING_JOURNAL
 from synapse_git.repo import checkout
 
 
