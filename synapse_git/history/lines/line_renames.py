@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
-from synapse_git.history.lines.writers import Writers
+from synapse_git.history.lines.writers import NOBODY, Writers
 
 IsSeparate = Callable[[Line, TouchUp], bool]
 """Is this rename in this line to be a change of its own?"""
@@ -57,10 +57,9 @@ def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writer
     """Where a rename now comes after an edit, it no longer changes HEAD's line. ``crossed``: renamers and editors."""
     result: list[Line] = []
     for line in lines:
-        is_repeated = line.is_crossing and bool(result) and not result[-1].added_by
-        if is_repeated and any(
-            overlap(line.added_by, one) and overlap(line.removed_by, other) for one, other in crossed
-        ):
+        repeats_head = line.is_crossing and bool(result) and not result[-1].added_by
+        editors = (editor for renamer, editor in crossed if overlap(line.added_by, renamer))
+        if repeats_head and overlap(line.removed_by, NOBODY.union(*editors)):
             result[-1] = result[-1]._replace(removed_by=line.removed_by)
         else:
             result.append(line)

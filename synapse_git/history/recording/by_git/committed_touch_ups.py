@@ -29,7 +29,7 @@ def mark(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     if not agents:
         return
     states = store.files(worktree, FileSet.NOT_IGNORED)
-    touched_up = [path for path, state in states.items() if any(run.touch_up for run in state.ownership.runs or ())]
+    touched_up = [path for path, state in states.items() if _has_touch_ups(state)]
     if not touched_up:
         return
     agents -= {name for state in states.values() for name in names(state.ownership.owners)}
@@ -41,6 +41,10 @@ def mark(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
         ownership = states[path].ownership
         runs = [replace(run, touch_up=_marked(run.touch_up, agents, gone[_kind(path)])) for run in ownership.runs or ()]
         store.put_file(worktree, path, replace(states[path], ownership=replace(ownership, runs=tuple(runs))))
+
+
+def _has_touch_ups(state: FileState) -> bool:
+    return any(run.touch_up for run in state.ownership.runs or ())
 
 
 def _kind(path: str) -> str:

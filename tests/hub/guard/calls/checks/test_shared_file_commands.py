@@ -119,7 +119,7 @@ def test_refusals_in_a_file_of_two_agents_name_a_command_that_works(box, repo, p
     assert (repo / "CHANGELOG.md").read_text() == saved
 
 
-def test_imports_that_a_tool_merges_are_rewritten_and_not_lost(box, repo, pair):
+def test_imports_that_a_tool_merges_keep_their_writers(box, repo, pair):
     one, two = pair
     one.edit("src/a.py", "a", "from typing import List\na")
     two.edit("src/a.py", "from", "from typing import Any\nfrom")
@@ -127,7 +127,8 @@ def test_imports_that_a_tool_merges_are_rewritten_and_not_lost(box, repo, pair):
 
     assert "took away" not in two.run(f"sh {box.home}/sort-imports").told
 
-    assert "has rewritten uncommitted lines of yours" in one.run("true").told
+    assert "has rewritten" not in one.run("true").told
+    assert "+from typing import Any\n" in box.done("synapse-git", "diff", "claude-2")
     box.done("synapse-git", "undo", "claude-2")
     assert (repo / "src/a.py").read_text() == "from typing import List\na = 1\n"
 
