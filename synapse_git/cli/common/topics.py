@@ -2,17 +2,44 @@
 
 from __future__ import annotations
 
+import math
 import posixpath
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cache
 
 from synapse_git.cli.common import manual, topic_aliases
 from synapse_git.cli.common.manual import Section
 
-_MAX_RESULTS = 12
+_MAX_RESULTS = 10
+_HEADING_WEIGHT = 3
+_LONG_SECTION_WORDS = 300
 # Their many short sections would crowd out the guides, so a search lists them last.
 _LOOK_UP_PAGES = ("reference/cli", "reference/routes", "reference/events", "reference/json")
-_FILLER_WORDS = frozenset({"a", "an", "the", "how", "do", "i", "to", "my", "is", "can", "what", "of", "in"})
+_FILLER_WORDS = frozenset(
+    {
+        "a",
+        "an",
+        "the",
+        "how",
+        "do",
+        "i",
+        "to",
+        "my",
+        "is",
+        "can",
+        "what",
+        "of",
+        "in",
+        "for",
+        "it",
+        "this",
+        "does",
+        "are",
+        "same",
+    }
+)
 _ENDING = re.compile(r"(?<=\w{3})(ing|ed|es|(?<!s)s|e)$")
 
 
@@ -56,29 +83,47 @@ def locate(words: Sequence[str]) -> Section | None:
 
 
 def search(words: Sequence[str]) -> str:
-    """Search the users' pages for all of ``words``, and return the result as Markdown; '' if there is none.
+    """Search the users' pages for ``words``, and return the result as Markdown; '' if there is none.
 
-    If one section clearly fits best, it is shown. The other matches are listed, those in a heading first.
+    If one section clearly fits, it is shown. The other matches are listed, the best first.
     """
     wanted = set(_stems(" ".join(words)))
-    if not wanted:
-        return ""
-    ranks = {}
-    for section in _user_sections():
-        in_text = [stem for stem in _stems(manual.without_links(section.own_text)) if stem in wanted]
-        if set(in_text) == wanted:
-            in_heading = wanted.intersection(_stems(section.heading))
-            ranks[section] = (section.page in _LOOK_UP_PAGES, -len(in_heading), -len(in_text))
-    matches = sorted(ranks, key=ranks.__getitem__)
+    matches = _ranked_matches(wanted)
     if not matches:
         return ""
     best = _clear_match(matches, wanted)
     if best is None:
-        return _listing("These sections mention it:", matches)
+        return _listing("These sections fit best:", matches)
     others = [section for section in matches if section.own_text not in best.text]
     if not others:
         return _markdown(best)
     return f"{_markdown(best)}\n\n{_listing('See also:', others)}"
+
+
+def _ranked_matches(wanted: set[str]) -> list[Section]:
+    """List the sections that have more than half of the words, the best first."""
+    counts = {section: _word_counts(section) for section in _user_sections()}
+    sections_with = Counter[str]()
+    for count in counts.values():
+        sections_with.update(wanted & count.keys())
+    ranks = {}
+    for section, count in counts.items():
+        found = wanted & count.keys()
+        if len(found) <= len(wanted) / 2:
+            continue
+        damping = 1 + count.total() / _LONG_SECTION_WORDS
+        score = 0.0
+        for word in found:
+            # As in BM25: rare words weigh more, and a long section needs more mentions.
+            rarity = math.log(len(counts) / sections_with[word])
+            score += rarity * count[word] / (count[word] + damping)
+        ranks[section] = (section.page in _LOOK_UP_PAGES, -score)
+    return sorted(ranks, key=ranks.__getitem__)
+
+
+@cache
+def _word_counts(section: Section) -> Counter[str]:
+    return Counter(_stems(manual.without_links(section.own_text)) + _stems(section.heading) * _HEADING_WEIGHT)
 
 
 def _clear_match(matches: Sequence[Section], wanted: set[str]) -> Section | None:
@@ -95,14 +140,12 @@ def _clear_match(matches: Sequence[Section], wanted: set[str]) -> Section | None
 def _listing(title: str, matches: Sequence[Section]) -> str:
     lines = [title, ""]
     lines += [f"- `synapse-git help {section.topic}`" for section in matches[:_MAX_RESULTS]]
-    if len(matches) > _MAX_RESULTS:
-        lines += ["", f"That is {_MAX_RESULTS} of {len(matches)}. Add a word to narrow the search."]
     return "\n".join(lines)
 
 
 def _stems(text: str) -> list[str]:
     """List the words without their endings, so that "upgrading" finds "Upgrade"."""
-    return [_ENDING.sub("", word) for word in re.findall(r"\w+", text.lower()) if word not in _FILLER_WORDS]
+    return [_ENDING.sub("", word) for word in re.findall(r"[a-z0-9]+", text.lower()) if word not in _FILLER_WORDS]
 
 
 def _user_sections() -> Iterator[Section]:
