@@ -61,6 +61,18 @@ def test_each_link_becomes_a_command_that_works():
     assert [topic for topic in linked if not topics.find(topic.split())] == []
 
 
+@pytest.mark.parametrize(
+    ("question", "topic"),
+    [
+        ("turn off for one repository", "how-to/install leave-a-repository-out"),
+        ("hub unreachable", "troubleshooting the-hub"),
+        ("stop agents merging", "how-to/land when-an-agent-may-land"),
+    ],
+)
+def test_a_search_in_the_readers_own_words_lists_the_answer_near_the_top(typed, question, topic):
+    assert topic in re.findall(r"`synapse-git help (.*)`", typed(f"help {question}")[1])[:3]
+
+
 def test_the_tutorials_are_listed_first(typed):
     assert re.findall(r"(?m)^  (\S+)", typed("help topics")[1])[:2] == ["tutorial-claims", "tutorial"]
 

@@ -25,7 +25,7 @@ _project = click.option(
     "--project",
     "place",
     flag_value="project",
-    help="For everyone on the project, in a file that Git tracks.",
+    help="Use the project's tracked settings file, which everyone shares.",
 )
 _user = click.option(
     "--user",

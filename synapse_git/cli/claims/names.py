@@ -181,8 +181,8 @@ def list_names(context: Context) -> None:
 def reclaim(context: Context, name: str) -> None:
     """Take a name of yours back.
 
-    For a session that hangs, or whose secret or key is lost. The session is cut off, and it is recorded. Claims
-    under the name stay.
+    Use this if a session hangs, or if its secret or key is lost. The session is disconnected, and the log records
+    that. Claims under the name stay.
     """
     reply = context.command("/v2/names/reclaim", {"agent": name})
     cut = ". Its session was cut off" if reply.document["was_connected"] else ""

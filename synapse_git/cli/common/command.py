@@ -168,7 +168,9 @@ task_option = click.option(
 wait_limit_option = click.option(
     "--wait", metavar="TIME", type=wait_time, help="Give up after TIME; 0 does not wait. [default: no limit]"
 )
-epoch_option = click.option("--epoch", metavar="N", type=click.IntRange(0), help="Only if its epoch is still N.")
+epoch_option = click.option(
+    "--epoch", metavar="N", type=click.IntRange(0), help="Refuse unless the claim's epoch is still N."
+)
 
 
 class Ended(NamedTuple):

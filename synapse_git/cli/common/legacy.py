@@ -47,7 +47,7 @@ def checkpoint_file(context: Context, name: str) -> bytes:
 # ---- inbox --sent, inbox --all ----
 
 sent_option = click.option(
-    "--sent", is_flag=True, hidden=True, help="Instead, show what you sent and its recipient has not read."
+    "--sent", is_flag=True, hidden=True, help="Show the messages that you have sent and that are still unread."
 )
 all_option = click.option(
     "--all", "everybody", is_flag=True, hidden=True, help="Instead, show all unread messages between agents."

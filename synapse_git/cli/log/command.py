@@ -42,7 +42,7 @@ _POLL_S = 1.0
     help="Show the last N entries. [default: 50 on a terminal, else all]",
 )
 @click.option("-f", "--follow", "following", is_flag=True, help="Keep printing new events until interrupted.")
-@click.option("--all", "everywhere", is_flag=True, help="Show all repositories on this machine. --json always does.")
+@click.option("--all", "everywhere", is_flag=True, help="Show all repositories on this machine. --json implies this.")
 @click.option("-v", "--verbose", is_flag=True, help="Include automatic claims and new worktrees.")
 def log(context: Context, limit: int | None, following: bool, everywhere: bool, verbose: bool) -> None:
     """Show recent activity in this repository.

@@ -30,8 +30,8 @@ def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> in
     """Approve an agent's blocked command, once.
 
     A call that would discard or commit your work, or an idle agent's, needs your approval. This shows the call and
-    asks you to confirm; in a script it does not ask. The approval covers one run of exactly that command, in that
-    session, within ten minutes, and whatever else the question says. Then tell the agent to repeat it. If several
+    asks you to confirm; in a script it does not ask. Then tell the agent to repeat the command within ten minutes.
+    The approval covers one run of exactly that command, unless the question says that it covers more. If several
     calls are waiting, they are listed and none is allowed. Agents cannot run this, and it cannot override a refusal
     that protects a working agent. In Codex and Gemini CLI you can type just `allow` as your next prompt instead.
 

@@ -31,10 +31,10 @@ from synapse_git.cli.review import comment_place
 def comment(context: Context, place: str, words: tuple[str, ...], to: str | None) -> None:
     """Send a comment on a line to the agent that wrote it.
 
-    LINE is a number or a range in the file as it is now. PATH may be as `diff --new` showed it, also for another
-    worktree. The comment wakes an idle Claude Code, but not `claude --bg`. It becomes the next prompt of an idle Codex;
-    after Esc it waits for your next prompt. Other agents read it at their next prompt or call. If the writer has ended,
-    this prints the command that resumes it with the comment. Agents cannot run this.
+    LINE is a number or a range in the file as it is now. You can copy PATH from `diff --new`, even if the file is in
+    another worktree. The comment wakes an idle Claude Code, but not `claude --bg`. An idle Codex gets it as a prompt,
+    unless you have stopped Codex with Esc. Other agents read it at their next prompt or call. If the agent's session
+    has ended, you get a command that resumes the session with your comment. Agents cannot run this.
 
     \b
       synapse-git comment src/cart.py:30 'use a constant here'

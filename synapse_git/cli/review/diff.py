@@ -22,7 +22,7 @@ from synapse_git.cli.common.own_writer import take_handed
 @click.argument("writer", required=False, type=text, shell_complete=work_access.complete_writers)
 @click.argument("paths", nargs=-1, metavar="[-- PATH...]", shell_complete=complete_files)
 @click.option("--stat", is_flag=True, help="Only list the files, with the numbers of changed lines.")
-@click.option("--new", is_flag=True, help="The finished turns that you have not seen; see `seen`.")
+@click.option("--new", is_flag=True, help="Show the finished turns that you have not marked with `seen`.")
 @click.option("--last", is_flag=True, help="What the agent changed in its last turn, committed or not.")
 @turn_access.turn_option
 @click.option("--branch", is_flag=True, help="All unmerged changes on the agent's branch, committed or not.")

@@ -45,8 +45,15 @@ _PROGRESS_EVERY = 200
     help="Restore the version from this time: 14:05:12 or 2026-08-14T14:05:12.",
 )
 @click.option("--list", "only_list", is_flag=True, help="List the saved versions of PATH.")
-@click.option("--undo", metavar="ID", type=text, help="Reverse this undo, not the last loss. `undo` prints the ID.")
-@click.option("--loss", metavar="ID", type=LossId.parse, help="Restore this loss, not the last. Its report has the ID.")
+@click.option(
+    "--undo", metavar="ID", type=text, help="Restore what the undo with this ID removed. `undo` prints the ID."
+)
+@click.option(
+    "--loss",
+    metavar="ID",
+    type=LossId.parse,
+    help="Restore the loss with this ID, which is printed when the loss is reported.",
+)
 @click.option("--force", is_flag=True, help="Replace the whole file, instead of merging the lost lines into it.")
 @click.option(
     "--beside", is_flag=True, help="Write the saved version to PATH.recovered-N, and leave the file as it is."
@@ -66,8 +73,8 @@ def recover(
     """Restore lost uncommitted work.
 
     This covers work that was overwritten, deleted, reset or stashed. Without PATH, list the losses in all worktrees
-    of this repository, newest first. With a file, restore it; with a directory, restore the files of its latest
-    loss. The current file is backed up, and the lost lines are merged into it.
+    of this repository, newest first. If PATH is a file, restore it. If it is a directory, restore the files that were
+    most recently lost there. The current file is backed up, and the lost lines are merged into it.
 
     Copies are kept for 14 days, even of ignored files such as .env. They are stored outside the repository, so they
     survive its deletion.

@@ -36,9 +36,9 @@ _CALLED = {
 def seen(context: Context, agent: str | None, everywhere: bool) -> None:
     """Mark finished turns and warnings as seen.
 
-    They leave the list of what needs you, and `diff --new` starts from here. Nothing else changes: lost work can
-    still be recovered. A question stays until it is answered, and a conflict returns if it spreads to another file.
-    Agents cannot run this.
+    They no longer appear under "Needs you" in `status`, or in `diff --new`. Nothing else changes: lost work can still
+    be recovered. A question stays until it is answered, and a conflict returns if it spreads to another file. Agents
+    cannot run this.
 
     \b
       synapse-git seen           # in this repository, or in all if run outside one

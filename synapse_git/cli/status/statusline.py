@@ -28,7 +28,7 @@ _PATIENCE_S = 1.0
 def statusline(context: Context, place: str) -> None:
     """Print a few words for a status bar: who is at work here, and how much needs you.
 
-    `claude` is for Claude Code, which tells on standard input whose status bar it is. It starts no hub.
+    Use `claude` for Claude Code's status bar, and `prompt` for your shell's prompt. This never starts the hub.
 
     \b
       synapse-git statusline claude  # "claude-2 · 3 files · ben waits"

@@ -26,9 +26,10 @@ _OWN_TERMINAL = "To undo there, the user types this in a terminal of their own: 
 def web(context: Context, no_browser: bool, read_only: bool) -> None:
     """Review and undo the agents' turns in your browser.
 
-    The page can undo a turn, a file or a single change in this repository, and redo it. It only shows other
-    repositories. The link works once, within ten minutes, and only for you. An agent gets a read-only link. If you
-    type `!synapse-git web` in an agent, the page that opens can undo, and the printed link is read-only.
+    The page can undo a turn, a file or a single change in this repository, and redo it. Other repositories are shown
+    read-only. The link works once, within ten minutes, and only for you. An agent gets a read-only link. If you type
+    `!synapse-git web` in an agent, use the page that opens by itself. The printed link is read-only, because the
+    agent sees it.
 
     \b
       synapse-git web               # open the page

@@ -52,9 +52,9 @@ class _Ready(NamedTuple):
 def new(context: Context, branch: str, words: tuple[str, ...], start: str | None, at: str | None, reuse: bool) -> None:
     """Start a branch in a worktree of its own, ready to run.
 
-    The branch begins at HEAD. The worktree is beside this checkout, and gets its environment as with `prepare`.
-    Uncommitted changes stay here. COMMAND runs at the worktree's top, and its exit status is returned.
-    Without one, the path is printed.
+    The branch begins at HEAD. The worktree is created beside this checkout, and gets its dependencies and .env.
+    Uncommitted changes stay here. COMMAND runs at the worktree's top, and its exit status is returned. Without
+    COMMAND, the worktree's path is printed.
 
     \b
       synapse-git new fix -- claude          # an agent for the task

@@ -16,11 +16,16 @@ from synapse_git.views.replies.teams import NamespaceStatus
 TIMEOUT_S = 10.0
 
 listen_option = click.option(
-    "--listen", metavar="HOST:PORT", type=text, help="The local address to listen at; port 0: a free one."
+    "--listen", metavar="HOST:PORT", type=text, help="The local address to listen at. Port 0 picks a free port."
 )
-name_option = click.option("--name", metavar="NAME", type=text, help="This machine's name in the team. [your login]")
+name_option = click.option(
+    "--name", metavar="NAME", type=text, help="This machine's name in the team. [default: your login]"
+)
 convert_option = click.option(
-    "--convert", is_flag=True, hidden=True, help="Move the claims of all its repositories on this machine, or fail."
+    "--convert",
+    is_flag=True,
+    hidden=True,
+    help="Move the claims of all local clones into the team now. Fail if one cannot move.",
 )
 
 

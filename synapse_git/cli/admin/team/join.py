@@ -36,8 +36,9 @@ _LONGEST_TOKEN = 4096
 def join(context: Context, convert: bool, **options: str | None) -> None:
     """Join a team, and guard this repository.
 
-    Type it in a clone of the team's repository. `team init` and `team invite` print the URL and a token, which is read
-    from standard input. From then on, edits and commits here are checked against the team's claims.
+    Type it in a clone of the team's repository. `team init` and `team invite` print the URL and a token. Paste the
+    token when you are asked, or pipe it in. From then on, edits and commits here are checked against the team's
+    claims.
 
     \b
       synapse-git team join https://10.0.0.7:8731  # then paste the token

@@ -51,10 +51,10 @@ ACTS = {
     "git commit -i PATH": Act("echo x >$P", "git commit -qm x -i $P"),
     "git commit -p": Act("echo x >$P", "yes | git commit -qpm x >/dev/null"),
     "git commit --fixup": Act("echo x >$P", "git commit -qa --fixup HEAD"),
-    "git commit, on no branch": Act("git checkout -q --detach; echo x >$P", "git commit -qam x"),
+    "git commit, on a detached HEAD": Act("git checkout -q --detach; echo x >$P", "git commit -qam x"),
     "git commit -n": Act("echo x >$P", "git commit -nqam x"),
     "git commit --amend": Act("echo x >$P", "git commit -qa --amend --no-edit"),
-    "git commit, the first": Act(
+    "git commit, in an empty repository": Act(
         "git checkout -q --orphan fresh; git rm -rq --cached .; git add $P", "git commit -qm x"
     ),
     "git merge": Act(FORK, "git merge -q --no-edit side"),
@@ -68,13 +68,13 @@ ACTS = {
         "git commit -qm merged",
     ),
     "git merge FETCH_HEAD": Act(f"{FORK}\ngit fetch -q . side", "git merge -q --no-edit FETCH_HEAD"),
-    "git merge FETCH_HEAD, nothing of one's own": Act(
+    "git merge FETCH_HEAD, without local commits": Act(
         f"{ELSEWHERE}; git fetch -q .git/clone", "git merge -q --no-edit FETCH_HEAD"
     ),
-    "git checkout, of what plumbing has made": Act(LOOSE, "git checkout -q --detach $(git config x.loose)"),
-    "git reset --hard, to what plumbing has made": Act(LOOSE, "git reset -q --hard $(git config x.loose)"),
-    "git reset, to what plumbing has made": Act(LOOSE, "git reset -q $(git config x.loose)"),
-    "git reset --soft, to what plumbing has made": Act(LOOSE, "git reset -q --soft $(git config x.loose)"),
+    "git checkout, of a commit made by plumbing": Act(LOOSE, "git checkout -q --detach $(git config x.loose)"),
+    "git reset --hard, to a commit made by plumbing": Act(LOOSE, "git reset -q --hard $(git config x.loose)"),
+    "git reset, to a commit made by plumbing": Act(LOOSE, "git reset -q $(git config x.loose)"),
+    "git reset --soft, to a commit made by plumbing": Act(LOOSE, "git reset -q --soft $(git config x.loose)"),
     "git pull": Act(FORK, "git pull -q --no-rebase --no-edit . side"),
     "git pull --rebase": Act(f"{FORK}\ngit checkout -q side", "git pull -q --rebase . main"),
     "git merge --squash, git commit": Act(f"{FORK}\ngit merge -q --squash side", "git commit -qm squashed"),
@@ -113,7 +113,7 @@ ACTS = {
         f"{CONFLICT}git checkout -q side; git rebase -q main >/dev/null 2>&1 || {SOLVE}",
         "git -c core.editor=true rebase --continue >/dev/null",
     ),
-    "git rebase, nothing of one's own": Act(AHEAD, "git rebase -q side"),
+    "git rebase, without local commits": Act(AHEAD, "git rebase -q side"),
     "git am": Act(f"{FORK}\ngit format-patch -q -1 side -o .git/patches", "git am -q .git/patches/*"),
     "git am -3": Act(f"{FORK}\ngit format-patch -q -1 side -o .git/patches", "git am -q -3 .git/patches/*"),
     "git am --continue": Act(
@@ -189,10 +189,11 @@ LATER = {"git rebase --update-refs": (2, 38), "git replay": (2, 55), "git histor
 """Operations that Git has, or does by itself, only from that version on."""
 
 SHORT = (
-    *("git commit -a", "git commit -n", "git commit --amend", "git commit, the first", "git commit, after a conflict"),
+    *("git commit -a", "git commit -n", "git commit --amend"),
+    *("git commit, in an empty repository", "git commit, after a conflict"),
     *("git commit, of a submodule", "git merge", "git pull --rebase", "git cherry-pick", "git revert", "git rebase"),
     *("git rebase --continue", "git am", "git push, into a checkout", "git update-ref HEAD", "git fast-import"),
-    *("git reset --hard, to what plumbing has made", "git push", "git merge --ff-only", "git checkout BRANCH"),
+    *("git reset --hard, to a commit made by plumbing", "git push", "git merge --ff-only", "git checkout BRANCH"),
     *("git reset --hard", "git stash, git stash pop", "git worktree remove"),
 )
 """Each outcome, each way out, and each hook that judges. The other operations run in the long form."""
