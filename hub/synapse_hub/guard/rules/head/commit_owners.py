@@ -55,7 +55,9 @@ def lost_originals(
     staying = _staying(scene, here, of_others, holders) if of_others else set()
     lost = {}
     for commit, sources in by_commit.items():
-        lost[commit] = [source for source in sources if source == commit or source not in staying] or [commit]
+        elsewhere = staying - {commit}
+        last_copied = [source for source in sources if source not in elsewhere]
+        lost[commit] = last_copied or [commit]
     return lost
 
 

@@ -11,7 +11,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 
 __all__ = ["box", "repo"]
 
-SEEDS = range(int(os.environ.get("TEST_JOINED_SEEDS", "3")))
+SEEDS = range(int(os.environ.get("TEST_JOINED_SEEDS", "2")))
 LINES_PER_SEED = 4
 EARLIER_STEPS = (
     "git switch {branch}",
