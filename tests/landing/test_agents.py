@@ -109,7 +109,8 @@ def test_a_commit_that_its_branch_has_dropped_needs_a_yes_unless_the_session_mad
         question = agent.dry_run("synapse-git land").question
         inherited, _, _ = question.partition("typo is at")
         assert '"feature"' in inherited and '"typo"' not in inherited
-        agent.run("git rebase -q --onto main HEAD~")
+        assert '"feature"' in agent.dry_run("git rebase -q --onto main HEAD~").question  # its last copy would go
+        agent.run("git branch kept HEAD~ && git rebase -q --onto main HEAD~")
         assert "inherited" not in agent.run("synapse-git land").text
     assert project.at("main") == project.at("typo")
 
