@@ -83,7 +83,7 @@ def _waiting(destination: Cut, move: Move) -> Tie | None:
 def _only_touches(tie: Tie, destination: Cut, move: Move) -> bool:
     """Is the tie a doubt whether the moved code is whole? HEAD shows that it is, also where we have no parser."""
     is_at_destination = tie.path == destination.path and tie.line == destination.line_number(move.destination.start)
-    return is_at_destination and tie.reason == "unparsed"
+    return is_at_destination and tie.reason in ("touch", "unparsed")
 
 
 def _follows_from(tie: Tie, move: Move) -> bool:

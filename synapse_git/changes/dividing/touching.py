@@ -32,7 +32,7 @@ def ties(cut: Cut) -> Iterator[tuple[range, Tie]]:
             continue
         units = units or _Units(cut)
         # A line in the middle of a rewrite has no known place in the old text.
-        if _across(cut, line_order.unordered(_without_crossings(lines))) or not units.are_whole(block):
+        if _across(cut, _unordered(lines)) or not units.are_whole(block):
             yield block, Tie(cut.path, cut.line_number(block.start), "touch", kept, left_out, _TOUCH)
 
 
@@ -55,6 +55,24 @@ def _without_crossings(lines: Sequence[Line]) -> list[Line]:
         else:
             result.append(line)
     return result
+
+
+def _edited_places(lines: Sequence[Line]) -> Iterator[Sequence[int]]:
+    """Yield the indexes of each run of changed lines. Moved code parts the edits in it, as unchanged lines would."""
+    for block in separation.blocks(lines):
+        movers = {lines[index].added_by for index in block if lines[index].is_moved}
+        place: list[int] = []
+        for index in block:
+            place.append(index)
+            if lines[index].added_by in movers and not lines[index].removed_by:
+                yield place
+                place = []
+        yield place
+
+
+def _unordered(lines: Sequence[Line]) -> Iterator[tuple[Writers, Writers]]:
+    for place in _edited_places(lines):
+        yield from line_order.unordered(_without_crossings([lines[index] for index in place]))
 
 
 def _across(cut: Cut, pairs: Iterable[tuple[Writers, Writers]]) -> tuple[Writers, Writers] | None:
@@ -168,7 +186,7 @@ class _Units:
         """For each line that is an edit of a removed one, the index of the first line in that series of edits."""
         lines = self._cut.lines
         edited: dict[int, int] = {}
-        for block in separation.blocks(lines):
+        for block in _edited_places(lines):
             for editors in {lines[index].removed_by for index in block}:
                 old = [index for index in block if editors and lines[index].removed_by == editors]
                 new = [index for index in block if overlap(lines[index].added_by, editors)]

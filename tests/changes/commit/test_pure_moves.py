@@ -198,6 +198,15 @@ def test_a_line_beside_the_call_of_extracted_code_waits_for_the_extraction(box):
     assert (commit(repo, "bob").code, commit(repo, "ana").code, repo.status()) == (0, 0, [])
 
 
+def test_an_edit_is_not_mistaken_for_a_similar_line_further_down(box):
+    code = CODE.replace("        desk.close()", "        if order < 0:\n            desk.close()")
+    repo = Recorded(box, unmoved(code))
+    changed = code.replace("order < 0", "0 >= order") + "        if order < 1:\n            desk.open()\n"
+    repo.write("ana", "depot.py", unmoved(changed)["depot.py"])
+    by_script(repo, to_new_file(changed))
+    check_commits(repo, to_new_file(code), to_new_file(changed))
+
+
 def test_a_file_is_split_and_deleted(box):
     repo = Recorded(box, {"depot.py": CODE})
     pure, both = to_two_files(CODE), to_two_files(change_code(repo, "an edit"))
