@@ -20,6 +20,11 @@ def settings(here: Checkout) -> list[git_config.Entry]:
     return [entry for entry in entries if entry.key == KEY and not layout.stand_ins_owner(entry.value)]
 
 
+def has_only_guards_setting(here: Checkout) -> bool:
+    """Is ``core.hooksPath`` set, and only by the guard? Raises: CheckoutError."""
+    return git_config.cached(here.git_dir).last(KEY) is not None and not settings(here)
+
+
 def directory(here: Checkout, value: str | None) -> str:
     """Resolve a value of ``core.hooksPath``. None stands for no value."""
     path = f"{here.common_dir}/hooks" if value is None else os.path.expanduser(value)

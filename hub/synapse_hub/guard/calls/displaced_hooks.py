@@ -4,18 +4,25 @@ from __future__ import annotations
 
 import logging
 import os
+import re
 import subprocess
 import sys
 import time
 from collections.abc import Mapping
 
-from synapse_git.repo import config_places
+from synapse_git.repo import config_places, git_config, project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import call_id
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.dialects.agent_event import Moment
 
+# These refuse to run while core.hooksPath is set.
+_INSTALLER = re.compile(r"\b(pre[-_]commit|prek|lefthook) install\b")
+_INSTALL_AGAIN = (
+    "synapse-git: The guard kept core.hooksPath set until that call ended. It is unset now. "
+    "If the hooks were not installed for that reason, run only their installer again."
+)
 # Minimum time between two attempts in one checkout: the other tool may displace them whenever it runs.
 _RETRY_S = 60.0
 
@@ -48,14 +55,19 @@ class DisplacedHooks:
                 reason = f"the guard could not be kept for the new core.hooksPath: {ended.stderr.strip()}"
                 raise Denied(Explanation(reason, ("To find the cause:  synapse-git doctor",)))
 
-    def after_call(self, run: HookRun) -> None:
-        """Fit the guard to the value that such a call has left. No hook reports the end of a declined one."""
+    def after_call(self, run: HookRun) -> list[str]:
+        """Fit the guard to the value that such a call has left. Returns what to tell the agent."""
+        # No hook reports the end of a declined call.
         is_turn_over = run.event.moment in (Moment.TURN_END, Moment.INTERRUPT, Moment.SUBAGENT_END, Moment.END)
+        ended: list[Checkout] = []
         for agent, call in list(self._pinned):
             has_returned = run.event.moment is Moment.AFTER and call == call_id(run.event) and not run.event.background
             if agent == run.agent and (has_returned or is_turn_over):
-                for here in self._pinned.pop((agent, call), ()):
-                    log.info("core.hooksPath may have changed in %s: %s", here.root, self._install(here))
+                ended += self._pinned.pop((agent, call), ())
+        for here in ended:
+            log.info("core.hooksPath may have changed in %s: %s", here.root, self._install(here))
+        is_unset = any(git_config.cached(here.git_dir).last(project_hooks.KEY) is None for here in ended)
+        return [_INSTALL_AGAIN] if is_unset and _INSTALLER.search(run.event.command) else []
 
     def _install(self, here: Checkout) -> str:
         ended = self._run_module(here, "synapse_git", "-C", here.root, "install")

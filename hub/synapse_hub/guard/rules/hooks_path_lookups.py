@@ -22,6 +22,9 @@ def changed(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:
     values = {entry.scope: entry.value for entry in project_hooks.settings(here)}
     is_known = effect.file in _SCOPES and (effect.unsets or effect.value is not None)
     if is_known and values.get(effect.file) == effect.value:
+        # pre-commit advises this while any value is set. The guard's may have outlasted the project's.
+        if effect.unsets and project_hooks.has_only_guards_setting(here):
+            scene.checkouts.with_new_hooks_path.append(here)
         return
     if not is_known or not _keeps_guard(scene, here, effect):
         yield Setting(effect)

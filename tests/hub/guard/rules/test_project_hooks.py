@@ -36,6 +36,17 @@ def test_the_guard_checks_a_commit_right_after_the_change(box, repo, agent):
     assert not box.git("config", "core.hooksPath").out
 
 
+def test_the_hint_of_pre_commit_works_after_the_person_has_unset_the_path(box, agent):
+    box.done("git", "config", "core.hooksPath", ".githooks")
+    box.done("synapse-git", "install")
+    box.done("git", "config", "--unset", "core.hooksPath")
+
+    ran = agent.run("git config --unset-all core.hooksPath && pre-commit install", check=False)
+
+    assert not box.git("config", "core.hooksPath").out
+    assert "run only their installer again" in ran.text
+
+
 def test_switching_hooks_off_is_final_and_replacing_one_asks(box, agent):
     hook(box, ".githooks/pre-commit", "true")
     for words in (
