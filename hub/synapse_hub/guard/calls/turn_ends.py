@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import threading
 import time
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
@@ -58,6 +59,7 @@ class TurnEnds:
         self._background: dict[str, Sequence[BackgroundTask]] = {}
         # By session: until when a logged interrupt is that of another terminal.
         self._foreign_interrupts: dict[str, float] = {}
+        self._failed_prompts_lock = threading.Lock()
 
     def works(self, run: HookRun) -> None:
         """The agent gets a prompt or calls a tool. An interrupt before that has ended its previous turn."""
@@ -90,6 +92,7 @@ class TurnEnds:
     def end_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
         self._close_turn(run)
+        self._notice_failed_prompt(agent)
         self._working.pop(agent, None)
         goes_on = not event.error and not _PART_OF_TURN.isdisjoint(_kinds(event.left_running or ()))
         if not event.subagent and not goes_on:
@@ -179,17 +182,42 @@ class TurnEnds:
         for agent in [*self._working]:
             self._notice_interrupt(agent)
 
+    def check_unanswered(self) -> None:
+        """Notice the turns whose prompt has failed, before a hook quotes that prompt or calls its agent working."""
+        for agent in [*self._working]:
+            if self._sessions.memory.of(agent).unanswered_since:
+                self._notice_failed_prompt(agent)
+
     def _notice_interrupt(self, agent: str) -> None:
-        looked_at = time.time()
+        self._notice_failed_prompt(agent)
         activity = self._working.get(agent)
         if not activity or not activity.transcript:
             return
         interrupt = transcripts.last_interrupt(activity.dialect, activity.transcript)
-        unanswered_since = self._sessions.memory.of(agent).unanswered_since
         if interrupt and interrupt.at > max(activity.at, self._foreign_interrupts.get(agent, 0.0)):
             self.interrupt(agent, activity.home, at=interrupt.at, error=interrupt.error)
-        elif unanswered_since and transcripts.last_failed_prompt(activity.transcript) > unanswered_since:
-            self.interrupt(agent, activity.home, at=looked_at)
+
+    def _notice_failed_prompt(self, agent: str) -> None:
+        """End a turn that is only a failed prompt. Forget a blocked prompt, which may hold a secret."""
+        activity = self._working.get(agent)
+        if not activity or activity.subagent or not activity.transcript:
+            return
+        failed = transcripts.last_failed_prompt(activity.transcript)
+        if failed is None:
+            return
+        with self._failed_prompts_lock:
+            task = agent_tasks.of(self._sessions.env, agent)
+            if not task or not task.working:
+                return
+            unanswered_since = self._sessions.memory.of(agent).unanswered_since
+            if unanswered_since and failed.at > unanswered_since:
+                self.interrupt(agent, activity.home, at=time.time())
+                has_begun_turn = task.turn_start >= unanswered_since
+            else:  # it may have been typed into a turn, which goes on
+                is_task = bool(failed.text) and agent_tasks.summary(failed.text) == task.shown
+                has_begun_turn = is_task and task.is_new and failed.at > task.turn_start
+            if failed.is_blocked and has_begun_turn:
+                self._turns.withdraw_prompt(agent, task.turn_start)
 
     def _close_turn(self, run: HookRun) -> None:
         if late_hook_s := DIALECTS[run.event.harness].late_hook_s:

@@ -127,6 +127,26 @@ class TurnRecords:
 
         self._in_each(set(task.histories) - {home_name}, finish_elsewhere)
 
+    def withdraw(self, agent: str) -> None:
+        """Delete the last turn. The one before it is the last again, and has what was written since."""
+        start = self._task(agent).turn_start
+        earlier: list[turns.Turn] = []
+
+        def delete(store: Store) -> None:
+            last = turns.newest(store, agent)
+            if last and last.start == start:
+                ends = [end for end in turn_ends.read(store) if (end.agent, end.number) == (agent, last.number)]
+                turn_ends.delete(store, ends)
+                turns.delete(store, last)
+                last = turns.newest(store, agent)
+            if last and last.session == self._session_of(agent):
+                earlier.append(last)
+
+        self._in_each(self._task(agent).histories, delete)
+        previous = max(earlier, key=lambda turn: turn.start, default=turns.Turn(agent, 0, 0.0))
+        self._prompts[agent] = TurnPrompt(previous.prompt, previous.is_undo)
+        agent_tasks.put(self._env, agent, self._task(agent)._replace(turn_start=previous.start))
+
     def resume(self, agent: str) -> None:
         """See `turn_ends.resume`."""
         self._in_each(self._task(agent).histories, lambda store: turn_ends.resume(store, agent))

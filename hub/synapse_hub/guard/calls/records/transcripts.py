@@ -13,7 +13,8 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from synapse_hub.guard.dialects import DIALECTS, claude
+from synapse_git.agents import prompt_keys
+from synapse_hub.guard.dialects import DIALECTS, claude, editor_context
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect
 
 _TAIL_BYTES = 256 << 10
@@ -30,6 +31,17 @@ class Interrupt(NamedTuple):
 
     at: float
     error: str
+
+
+class FailedPrompt(NamedTuple):
+    """A prompt did not reach the model: a hook has blocked it, or a skill's command has failed.
+
+    ``at``: in Unix seconds. ``text``: the prompt, if it is logged.
+    """
+
+    at: float
+    is_blocked: bool = False
+    text: str = ""
 
 
 def of(event: AgentEvent) -> str:
@@ -73,14 +85,18 @@ def last_interrupt(dialect: Dialect, transcript: str) -> Interrupt | None:
     return max(interrupts, default=None)
 
 
-def last_failed_prompt(transcript: str) -> float:
-    """When a prompt last failed to reach the model, in Unix seconds; 0 if none has. Only Claude Code logs this."""
-    failed_at = 0.0
-    for entry in _entries(transcript, *claude.FAILED_PROMPTS):
+def last_failed_prompt(transcript: str) -> FailedPrompt | None:
+    """Find the last prompt that did not reach the model. Only Claude Code logs this."""
+    failed = None
+    for entry in _entries(transcript, claude.FAILED_SKILL, claude.BLOCKED_PROMPT):
         match entry:
-            case {"type": "system", "content": str(text)} if text.startswith(claude.FAILED_PROMPTS):
-                failed_at = _time(entry)
-    return failed_at
+            case {"type": "system", "content": str(text)} if text.startswith(claude.FAILED_SKILL):
+                failed = FailedPrompt(_time(entry))
+            case {"type": "system", "content": str(text)} if text.startswith(claude.BLOCKED_PROMPT):
+                prompt = editor_context.strip(text.partition(claude.BEFORE_BLOCKED_TEXT)[2])
+                if not prompt_keys.command_of(prompt):  # we block `undo` ourselves, and it begins no turn
+                    failed = FailedPrompt(_time(entry), is_blocked=True, text=prompt)
+    return failed
 
 
 def _time(entry: dict[str, Any]) -> float:
