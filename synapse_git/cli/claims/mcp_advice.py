@@ -15,9 +15,10 @@ MAX_WAIT_S = 50
 # A shell word, without the punctuation of the sentence around it.
 _WORD = r"""(?:(?:'[^']*'|"'")+|[\w@%+=:,./…-]*[\w@%+=/…-]|\.)"""
 _COMMAND = rf"synapse-git (?:(?:claim|release|send|checkpoint|handoff)(?: {_WORD})*|(?:status|inbox|conflicts)\b)"
-_ADVICE = re.compile(
-    rf"(?P<command>{_COMMAND})|(?:synapse-git )?(?<!\S)(?P<option>-C|-t|--wait) (?P<value>{_WORD})(?: …)?"
-)
+_OPTION = rf"(?:synapse-git )?(?<!\S)(?P<option>-C|-t|--wait) (?P<value>{_WORD})(?: …)?"
+# Somebody's note, subject or file name. It stays as it was written.
+_QUOTED = r"""(?<!\S)(?:"[^"]*"|'[^']*')"""
+_ADVICE = re.compile(rf"(?P<quoted>{_QUOTED})|(?P<command>{_COMMAND})|(?<=[Rr]epeat )(?P<again>your command)|{_OPTION}")
 _SHELL_EXPANSION = re.compile(r"Let the shell expand it.*?    Or")
 # The line that quotes a holder's note, which stays as it was written.
 _CONFLICT = re.compile(r"  .* held by ")
@@ -38,11 +39,15 @@ def _reword_line(line: str) -> str:
     # No tool waits in the background. Only a session with hooks gets that advice, and its shell has its name.
     if _CONFLICT.match(line) or "run_in_background" in line:
         return line
-    line = _SHELL_EXPANSION.sub("List the files in `paths`, or", line).replace("your command", "this call")
+    line = _SHELL_EXPANSION.sub("List the files in `paths`, or", line)
     return _ADVICE.sub(_replacement, line)
 
 
 def _replacement(match: re.Match[str]) -> str:
+    if match["quoted"]:
+        return match[0]
+    if match["again"]:
+        return "this call"
     if command := match["command"]:
         return _as_call(command) or command
     name, value = _ARGUMENTS[match["option"]], match["value"]

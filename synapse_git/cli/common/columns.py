@@ -60,7 +60,7 @@ def in_two_lines(text: str, width: int) -> str:
     """If the text is too long, its sentence with a command goes to a second line. The command stays whole."""
     before, command, rest = text.partition("synapse-git ")
     first, stop, last = before.rpartition(". ")
-    return f"{first}.\n  {last}{command}{rest}" if stop and width_of(text) > width else text
+    return f"{first}.\n  {last}{command}{rest}" if command and stop and width_of(text) > width else text
 
 
 def padded(text: str, width: int, *, keep_end: bool = False) -> str:

@@ -226,6 +226,11 @@ def test_a_commit_keeps_a_named_task_and_spares_a_working_agent(box, repo):
         box.done("git", "commit", "-qam", "by the person, in the editor")
 
 
+def test_advice_leaves_quoted_text_and_the_names_of_files():
+    text = 'docs/your command.md has the note "run ls -t first"'
+    assert reword(f"{text}. Repeat your command") == f"{text}. Repeat this call"
+
+
 def test_advice_names_tools_and_leaves_notes_and_other_commands():
     advice = """Done: synapse-git release -t 'it'"'"'s. x' --agent ana. Go on"""
     assert reword(advice) == """Done: call the tool `release` with {"task": "it's. x"}. Go on"""
