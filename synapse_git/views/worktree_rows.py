@@ -41,6 +41,7 @@ def with_branch(row: R, branch: BranchState, *, conflicts: Sequence[str], losses
         landing=_landing(branch),
         need=_need(branch, row.agents, conflicts=bool(conflicts) or breaks, losses=losses),
         progress=_progress(branch, conflicts, breaks=breaks),
+        dormant=branch.is_unused and not row.agents,
     )
 
 

@@ -81,6 +81,7 @@ class WorktreeRow(Struct, frozen=True, kw_only=True):
     """A worktree with its branch and its writers. ``worktree``: its id. ``slow``: its changes have not been counted.
 
     `worktree_rows.with_branch` fills in the fields from ``branch`` on, which `BranchState` explains.
+    ``dormant``: the hub checks its files only now and then, so it may have edits that are not listed.
     """
 
     worktree: str
@@ -99,3 +100,4 @@ class WorktreeRow(Struct, frozen=True, kw_only=True):
     landing: Landing | None = None
     need: Need = Need.NOTHING
     progress: str = ""
+    dormant: bool = False

@@ -1,5 +1,7 @@
 """A worktree that nobody uses is not watched, and whatever names or changes it wakes it."""
 
+import json
+import re
 import shutil
 import sys
 from contextlib import closing
@@ -216,7 +218,9 @@ def test_status_folds_only_the_worktrees_without_work(box, repo):
     shown = box.done("synapse-git", "status")
     assert "\n2 dormant worktrees, 1 with unmerged commits" in shown and "synapse-git tidy" in shown
     assert "\nedited " in shown and "\nclean " not in shown
-    assert "\nclean (dormant)" in box.done("synapse-git", "status", "-v")
+    assert re.search(r"\nclean .*\(dormant\)", box.done("synapse-git", "status", "-v"))
+    rows = json.loads(box.done("synapse-git", "status", "--json"))["branches"]
+    assert {row["name"] for row in rows if row["dormant"]} == {"clean", "ahead"}
     assert "clean (here)" in box.done("synapse-git", "status", cwd=roots[0])
 
 

@@ -46,6 +46,7 @@ function drawPlace(place, old) {
 		make("h3", { title: place.place }, place.name),
 		make("span", { class: "path" }, place.branch || (place.place ? `no branch${place.head && ` (${place.head.slice(0, 7)})`}` : "all worktrees")),
 		place.slow ? make("span", { class: "none" }, "still being read") : "",
+		place.dormant ? make("span", { class: "none" }, "dormant") : "",
 		/^https?:\/\//.test(place.pull_request) ? make("a", { class: "request", href: place.pull_request, target: "_blank", rel: "noopener noreferrer" }, "pull request") : "",
 		place.progress && make("span", { class: `progress ${place.need}` }, place.progress));
 	const worktree = keyOf(place);
