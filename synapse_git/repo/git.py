@@ -174,7 +174,8 @@ class Question:
         ``drivers``: a confined Git may run the filters and merge drivers of a trusted configuration.
         """
         self._arguments = arguments
-        self._may_repeat = drivers and _is_confined.get() and not (reads or stdin)
+        self._may_repeat = drivers and _is_confined.get() and not reads and (stdin is None or stdin.seekable())
+        self._stdin = stdin
         self._again = partial(Question, arguments, env, keeps_config=keeps_config, discovers=discovers)
         words, env = _prepared(
             arguments, env, owns_index=owns_index, keeps_config=keeps_config, discovers=discovers, drivers=drivers
@@ -204,7 +205,9 @@ class Question:
 
             # The hub's PATH may lack a filter. That must not hide the changes in all other files.
             if git_confinement.may_work_without_filters(self._arguments, status, complaint):
-                return self._again(drivers=False).finish()
+                if self._stdin:
+                    os.lseek(self._stdin.fileno(), 0, os.SEEK_SET)  # the file object does not know how far Git has read
+                return self._again(drivers=False, stdin=self._stdin).finish()
         return status, printed or b"", complaint
 
     def result(self, ok: Collection[int] = (0,)) -> bytes:

@@ -88,7 +88,14 @@ def confined(
 
 def may_work_without_filters(words: Sequence[str], status: int, errors: str) -> bool:
     """Has a filter made this comparison fail? Without filters, Git lists their files as changed when in doubt."""
-    return status not in (0, 1) and split(words).verb in _COMPARING and bool(_FILTER_FAILURE.search(errors))
+    return status not in (0, 1) and _only_compares(split(words)) and bool(_FILTER_FAILURE.search(errors))
+
+
+def _only_compares(call: Call) -> bool:
+    """Does it run filters only to compare files? Git does that for unrelated files too when it writes an index."""
+    if call.verb == "update-index":
+        return "--refresh" in call.arguments or "--index-info" in call.arguments
+    return call.verb in _COMPARING
 
 
 def runs_filters(root: str) -> bool:
@@ -138,7 +145,7 @@ def _shared(git_dir: str) -> str:
 
 def _drivers_off(call: Call, run: Run) -> dict[str, str]:
     """Git has no switch for all of them, so each is overridden by its name."""
-    converts = call.verb in _CONVERTING and "--refresh" not in call.arguments
+    converts = call.verb in _CONVERTING and not _only_compares(call)
     settings: dict[str, str] = {}
     for key in _fields(run([*call.options, "config", "-z", "--name-only", "--get-regexp", _DRIVER_KEYS])):
         driver = key.rpartition(".")[0]

@@ -1,6 +1,8 @@
 """A filter that the hub cannot run costs only its own files, and `doctor` names each cure."""
 
+import os
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -39,6 +41,19 @@ def test_other_files_are_still_recorded(box, repo, notebook, kind):
     box.done("synapse-git", "recover", "notes.txt")
     assert mine.read_text() == "mine\n"
     assert agent.dry_run("git checkout -- study.ipynb").refusal
+
+
+@pytest.mark.parametrize("staging", ["true", "git add src/a.py"])
+def test_other_files_can_still_be_undone(box, repo, notebook, staging):
+    tomorrow = time.time() + 86_400
+    os.utime(repo / "other.ipynb", (tomorrow, tomorrow))  # Git compares such a file whenever it writes the index
+    box.done("git", "add", "other.ipynb")
+    agent = SimulatedAgent.started(box)
+    agent.write("src/a.py")
+    agent.run(staging)
+    agent.event("Stop")
+    box.done("synapse-git", "undo", agent.name)
+    assert box.done("git", "status", "--porcelain").split() == ["M", "study.ipynb"]
 
 
 def test_a_sweeping_commit_is_still_refused(box, notebook):
