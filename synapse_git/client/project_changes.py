@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 class CurrentProject:
     """The project of the caller's checkout, as of the last `refresh`.
 
-    ``shares``: its claims count in all worktrees.
+    ``shares``: its claims count in all worktrees. ``is_remote``: another machine grants them.
     """
 
     def __init__(self, caller: Caller, say: Callable[[str], None]) -> None:
@@ -24,6 +24,7 @@ class CurrentProject:
         self._say = say
         self.namespace = caller.checkout.namespace()
         self.shares = caller.checkout.shares()
+        self.is_remote = caller.checkout.owned_elsewhere()
 
     def has_changed(self) -> bool:
         """Do the checkout's settings and this machine's teams now give another project?"""
@@ -47,4 +48,5 @@ class CurrentProject:
         layers = ["guard"] if here.outer.guarded() else []
         WorktreeRegistry(self._caller, lambda _: layers, self._say).register(here)
         self.namespace, self.shares = here.namespace(), here.shares()
+        self.is_remote = here.owned_elsewhere()
         return True

@@ -1,10 +1,13 @@
 """Every kind of claim through every change of project: it still excludes, or its holder is told and fenced out."""
 
 import subprocess
+import time
 from contextlib import ExitStack
+from functools import partial
 
 import pytest
 
+from synapse_git.base.constants import DEFAULT_TTL_SECONDS
 from tests.hub.team.hosts import NAMESPACE, Host, found, join, origin
 from tests.support.waiting import until
 
@@ -24,7 +27,7 @@ class Machine:
 
     def __init__(self, host, stack):
         self.host = host
-        self._stack = stack
+        self._start = partial(start, host, stack)
         self.commands = {}
         self.waiters = {}
         for task, words in TYPED.items():
@@ -38,13 +41,6 @@ class Machine:
             assert command.stdout.readline() == "began\n"
         for waiter in self.waiters.values():
             assert "waiting" in waiter.stderr.readline()
-
-    def _start(self, *words):
-        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
-        process = subprocess.Popen(["synapse-git", *words], cwd=self.host.cwd, env=self.host.env, text=True, **pipes)
-        self._stack.enter_context(process)
-        self._stack.callback(process.terminate)
-        return process
 
     def check_held(self, *others):
         """Nobody gets any of it, here or on the ``others``."""
@@ -76,6 +72,14 @@ class Machine:
         for waiter in self.waiters.values():
             assert waiter.wait(PATIENCE_S) == 0, waiter.communicate()
         assert holders(self.host, WANTED) == dict.fromkeys(TYPED, "bob")
+
+
+def start(host, stack, *words):
+    pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+    process = subprocess.Popen(["synapse-git", *words], cwd=host.cwd, env=host.env, text=True, **pipes)
+    stack.enter_context(process)
+    stack.callback(process.terminate)
+    return process
 
 
 def holders(host, wanted):
@@ -152,7 +156,54 @@ def test_leaving_tells_and_fences_the_holders_and_the_waiters_go_on_alone(hosts,
     machine = Machine(host, stack)
     host.done("synapse-git", "team", "leave", NAMESPACE)
     machine.check_told_and_fenced()
+    until(lambda: all("process" not in claim for claim in claims(host)), PATIENCE_S)
     machine.check_waiters_hold()
+
+
+def claims(host):
+    return host.synapse("status", "--json").json()["claims"]
+
+
+def queue_commands(host, stack):
+    """Start a run and a lock that are slow to stop, and one waiter for each, which fails if it starts beside them."""
+    first, waiters = [], []
+    for words in (["run", "job"], ["with", "test-db"]):
+        script = f"mkdir .git/{words[1]} || exit; trap 'sleep 2' TERM; echo began; read _; rmdir .git/{words[1]}"
+        first.append(start(host, stack, *words, "--agent", "ana", "--", "sh", "-c", script))
+        assert first[-1].stdout.readline() == "began\n"
+        waiters.append(start(host, stack, *words, "--agent", "bob", "--", "sh", "-c", script))
+        assert "waiting" in waiters[-1].stderr.readline()
+    return first, waiters
+
+
+def test_waiting_commands_follow_into_a_team(hosts):
+    a, b, stack = hosts
+    first, waiters = queue_commands(b, stack)
+    b.done("synapse-git", "claim", "notes", "--shared", "-t", "notes", agent="ana")
+    check = start(b, stack, "check", "notes", "--wait", "5m", "--agent", "checker")
+    until(lambda: "checker" in b.synapse("status").out, PATIENCE_S)
+    assert join(b, *found(a)).code == 0
+    for holder, waiter in zip(first, waiters, strict=True):
+        holder.communicate("", timeout=PATIENCE_S)
+        assert waiter.stdout.readline() == "began\n", waiter.communicate()
+    assert holders(a, {"run": ["job"], "lock": ["--name", "test-db"]}) == {"run": "bob", "lock": "bob"}
+    assert max(claim["lease_expires_at"] for claim in claims(b)) < time.time() + 2 * DEFAULT_TTL_SECONDS
+    assert check.poll() is None
+    b.done("synapse-git", "release", "-t", "notes", agent="ana")
+    assert check.wait(PATIENCE_S) == 0
+
+
+@pytest.mark.parametrize("leaver", ["owner", "member"])
+def test_after_leaving_no_waiter_starts_beside_a_running_command(hosts, leaver):
+    a, b, stack = hosts
+    assert join(b, *found(a)).code == 0
+    host = a if leaver == "owner" else b
+    (run, lock), waiters = queue_commands(host, stack)
+    host.done("synapse-git", "team", "leave", NAMESPACE)
+    assert run.wait(PATIENCE_S) != 0
+    assert "was lost" in lock.communicate("", timeout=PATIENCE_S)[1]
+    for waiter in waiters:
+        assert waiter.stdout.readline() == "began\n", waiter.communicate()
 
 
 def test_a_removed_members_commands_learn_it_and_its_waiters_give_up(hosts):

@@ -30,7 +30,11 @@ async def relocate(services: Services, entry: RegisterWorktree) -> dict[str, Any
     Returns `{moved, stayed, ended, why}`: three lists of tasks, and why the first that did not move could not.
     """
     report: dict[str, Any] = {"moved": [], "stayed": [], "ended": [], "why": ""}
-    if not entry.namespace or not (_project_wide(services, entry) or _in_worktree(services, entry)):
+    if not entry.namespace:
+        return report
+    known = services.hub.state.worktrees.get(entry.worktree)
+    changes_project = known is not None and known.namespace != entry.namespace  # it must wait out a `team leave`
+    if not (changes_project or _project_wide(services, entry) or _in_worktree(services, entry)):
         return report
     async with services.claims.moving:
         # These go first, since a claim on one worktree still excludes if it finds its paths taken.
@@ -45,7 +49,7 @@ async def _follow(services: Services, claim: Claim, entry: RegisterWorktree, rep
     namespace = entry.namespace
     if namespace_change.stays_on_machine(services, claim, namespace):
         if claim.kind is ClaimKind.AUTOMATIC and claim.namespace != local_namespace(namespace):
-            await namespace_change.move(services, claim, local_namespace(namespace), _local_tree(services, claim))
+            await namespace_change.move(services, claim, local_namespace(namespace), local_tree(services, claim))
         return
     refusal = await namespace_change.move(services, claim, namespace, _new_tree(services, claim, namespace))
     if refusal is None:
@@ -75,10 +79,10 @@ async def _tell_of_leaving(services: Services, claim: Claim) -> None:
 def _new_tree(services: Services, claim: Claim, namespace: str) -> str:
     if claim.worktree != NAMES_TREE and services.team.exclusion(namespace) == "repository":
         return DEFAULT_WORKTREE
-    return _local_tree(services, claim)
+    return local_tree(services, claim)
 
 
-def _local_tree(services: Services, claim: Claim) -> str:
+def local_tree(services: Services, claim: Claim) -> str:
     """The tree that the claim would have without a team."""
     worktrees = services.claims.taken_in(claim)
     return worktrees[0] if len(worktrees) == 1 else claim.worktree
@@ -113,16 +117,16 @@ def _project_wide(services: Services, entry: RegisterWorktree) -> list[tuple[Cla
         is_landing_queue = (claim.worktree, claim.paths) == (NAMES_TREE, (LANDING_QUEUE,))
         if is_landing_queue or _is_in_place(services, claim, entry.namespace):
             continue
-        homes = _homes(services, claim)
+        homes = homes_of(services, claim)
         if any(home is known or home.repository in repositories for home in homes):
             found.append((claim, homes))
     return found
 
 
-def _homes(services: Services, claim: Claim) -> list[WorktreeRegistered]:
+def homes_of(services: Services, claim: Claim) -> list[WorktreeRegistered]:
     """The checkouts in which the claim was taken. If that is unknown, all of its project."""
     registered = services.hub.state.worktrees
-    origins = {claim.origin, *services.claims.taken_in(claim)}
+    origins = {claim.origin, claim.worktree, *services.claims.taken_in(claim)}
     if homes := [registered[origin] for origin in origins if origin in registered]:
         return homes
     return [home for home in registered.values() if home.namespace == claim.namespace]

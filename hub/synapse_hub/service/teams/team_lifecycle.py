@@ -17,7 +17,7 @@ from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, Namespace, Place
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams import team_admission
+from synapse_hub.service.teams import running_commands, team_admission
 from synapse_hub.service.teams.namespace_change import convert, take_away, tell_of_end
 from synapse_hub.team import dismissal, joining
 from synapse_hub.team.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
@@ -150,15 +150,16 @@ async def leave(services: Services, namespace: str) -> Left:
         raise Rejected("INVALID_REQUEST", f"this hub is not a member of {namespace}", "See: synapse-git team status")
     owners = [entry.owner] if entry and entry.owner != me else known.contested_by if known else ()
     forwarded = [claim for claim in services.claims.forwarded() if claim.namespace == namespace]
-    # Notify the owners first: their addresses and keys are about to be deleted.
-    told = [await _tell_of_leaving(services, owner, namespace) for owner in owners]
-    async with services.team.lock:
-        await services.change_team(joining.without(services.team.settings, namespace))
-        await _free(services, namespace)
-    held = [claim for claim in services.hub.state.claims.values() if claim.namespace == namespace]
-    services.waiters.interrupt(namespace)
-    reason = f"{me} left the team of {namespace}"
-    ended = await take_away(services, held, reason)
+    async with running_commands.kept_exclusive(services, namespace):
+        # Notify the owners first: their addresses and keys are about to be deleted.
+        told = [await _tell_of_leaving(services, owner, namespace) for owner in owners]
+        async with services.team.lock:
+            await services.change_team(joining.without(services.team.settings, namespace))
+            await _free(services, namespace)
+        held = [claim for claim in services.hub.state.claims.values() if claim.namespace == namespace]
+        services.waiters.interrupt(namespace)
+        reason = f"{me} left the team of {namespace}"
+        ended = await take_away(services, held, reason)
     for claim in forwarded:
         await tell_of_end(services, claim, reason)
         ended.append(claim.task_id)

@@ -1,0 +1,71 @@
+"""Keep others from what a `run` or a `with` still uses when its machine leaves the team.
+
+Its claim ends at once, but a run takes seconds to stop, and the command of a lock goes on. So the hub holds the same
+paths in the checkout's next project, until that process has ended. Spec: INV-ME-2
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+
+from msgspec.structs import replace
+
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.constants import COMMAND, HUB_AGENT, MAXIMUM_TTL_SECONDS
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.repo_paths import from_wire
+from synapse_git.client.claiming import new_task
+from synapse_git.repo import checkout
+from synapse_hub.core.claim import Claim
+from synapse_hub.core.commands import TakeClaim
+from synapse_hub.core.events import WorktreeRegistered
+from synapse_hub.service.callers import of_user
+from synapse_hub.service.services import Services
+from synapse_hub.service.teams import relocation
+from synapse_hub.threads import in_own_thread
+
+
+@asynccontextmanager
+async def kept_exclusive(services: Services, namespace: str) -> AsyncIterator[None]:
+    """Wrap the leaving of ``namespace``. No checkout can register in its next project before the hub holds those."""
+    async with services.claims.moving:
+        holds = []
+        for claim in services.claims.state().claims.values():
+            is_here = services.team.names.host(claim.owner) == services.team.id
+            if claim.namespace == namespace and is_here and _process(claim):
+                holds.append((_hold_for(services, claim), relocation.homes_of(services, claim)))
+        yield
+        for hold, homes in holds:
+            for project in await in_own_thread(_projects, homes):
+                await services.transact(replace(hold, namespace=project))
+
+
+def _process(claim: Claim) -> str:
+    return claim.task_id.removeprefix(COMMAND) if claim.kind is ClaimKind.COMMAND else claim.process
+
+
+def _hold_for(services: Services, claim: Claim) -> TakeClaim:
+    """It has another holder and task than ``claim``, so that the command still notices its loss."""
+    return TakeClaim(
+        agent=HUB_AGENT,
+        namespace=claim.namespace,
+        task_id=new_task(),
+        worktree=relocation.local_tree(services, claim),
+        paths=tuple(map(from_wire, claim.paths)),
+        ttl_s=MAXIMUM_TTL_SECONDS,
+        note=f"a command of {claim.owner} is still running",
+        process=_process(claim),
+        origin=claim.origin,
+        principal=of_user(os.geteuid()),
+    )
+
+
+def _projects(homes: list[WorktreeRegistered]) -> set[str]:
+    """The namespaces that those checkouts have now."""
+    namespaces = set()
+    for home in homes:
+        with suppress(CheckoutError):  # it was deleted
+            namespaces.add(checkout.find(from_wire(home.root), os.environ).namespace(create=True))
+    return namespaces
