@@ -41,6 +41,7 @@ _MAX_TYPED_COMMANDS = 100
 _MAX_TYPED_WORDS = 200
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
 _READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<names>\w+( +\w+)*)\s*[;\n]\s*do\s")
+_GREPS = ("grep", "egrep")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
 _CONSTANT_CONDITIONS = {"true": True, ":": True, "false": False}
 # The arguments of other readers are not worth a search of the disk.
@@ -90,6 +91,7 @@ class _Line:
     """What all shells of one line share. ``patterns``: the words that wildcards and searches have given.
 
     ``succeeded``, ``repeats``: see `Order`, for the commands that are being read.
+    ``loop_items``: those of the ``patterns`` that the enclosing loops are at.
     """
 
     asks_git: bool
@@ -102,6 +104,11 @@ class _Line:
     stages: int = 0
     succeeded: int = 0
     repeats: bool = False
+    loop_items: tuple[str, ...] = ()
+
+    @property
+    def items(self) -> comparisons.Items:
+        return comparisons.Items(self.patterns, self.loop_items)
 
     def count_stage(self) -> None:
         self.stages += 1
@@ -216,12 +223,16 @@ class _Shell:
         start = len(self._line.commands)
         if len(stages) == 1:
             return self._stage(stages[0], start)
-        output = self._stdin
+        outcome = _Outcome(None, self._stdin)
         for stage in stages:
-            subshell = self._subshell(output)
+            subshell = self._subshell(outcome.output)
             subshell._typed = self._typed_since(start)
-            output = subshell._stage(stage, start).output
-        return _Outcome(None, output)
+            outcome = subshell._stage(stage, start)
+        if not _ends_with_grep(stages):  # with `pipefail`, an earlier stage may decide
+            return _Outcome(None, outcome.output)
+        # Tree-sitter hangs the `!` of a pipeline on its first command.
+        is_negated = stages[0].node is not None and stages[0].node.type == "negated_command"
+        return _Outcome(comparisons.negation(outcome.succeeds) if is_negated else outcome.succeeds, outcome.output)
 
     def _stage(self, stage: Stage, start: int) -> _Outcome:
         """``start``: the index of the first command of its pipeline."""
@@ -323,7 +334,10 @@ class _Shell:
                 return _Outcome(continues=self._branches(node))
             case "compound_statement" | "do_group" | "ERROR":
                 return self._sequence(node.children)
-            case "negated_command" | "test_command":
+            case "negated_command":
+                outcome = self._sequence(node.children)
+                return _Outcome(comparisons.negation(outcome.succeeds), outcome.output)
+            case "test_command":
                 return _Outcome(self._condition(node))
             case "command_substitution" | "process_substitution":
                 self.substitute(node)
@@ -332,15 +346,12 @@ class _Shell:
         return _Outcome()
 
     def _condition(self, node: Node) -> bool | None:
-        """Whether ``! COMMAND`` or ``[ … ]`` succeeds."""
-        if node.type == "negated_command":
-            succeeds = self._sequence(node.children).succeeds
-            return None if succeeds is None else not succeeds
+        """Whether ``[ … ]`` succeeds."""
         parts = node.children[1:-1]
         while parts and parts[-1].type == "unary_expression":
             parts[-1:] = parts[-1].children
         if any(part.type.endswith("_expression") for part in parts):
-            return comparisons.holds(node, self, self._line.patterns)
+            return comparisons.holds(node, self, self._line.items, self._disk)
         return self._file_test(self._words(parts), self._scope.directory)
 
     def _file_test(self, words: list[Word], directory: str) -> bool | None:
@@ -358,10 +369,13 @@ class _Shell:
 
         Every branch starts from the same scope. Afterwards only what all agree on is known.
         """
-        chosen = comparisons.chosen_case(node, self, self._line.patterns) if node.type == "case_statement" else None
+        chosen = comparisons.chosen_case(node, self, self._line.items) if node.type == "case_statement" else None
         if chosen is not None:
             return self._sequence(chosen).continues
-        parts = node.children
+        return self._conditional(node.children)
+
+    def _conditional(self, parts: Sequence[Node]) -> bool:
+        """As `_branches`, for the parts of a statement, or those from an ``elif`` on."""
         then = next((at for at, part in enumerate(parts) if part.type in ("then", "in")), 0)
         holds = self._holds(parts[:then])
         rest = parts[then:]
@@ -369,6 +383,12 @@ class _Shell:
         branches += [part.children for part in rest if part.type in _BRANCHES]
         if holds:
             return self._sequence(branches[0]).continues
+        clauses = [part for part in rest if part.type in _BRANCHES]
+        if holds is False and clauses:
+            if clauses[0].type == "else_clause":
+                return self._sequence(clauses[0].children).continues
+            if clauses[0].type == "elif_clause":
+                return self._conditional([*clauses[0].children, *clauses[1:]])
         before = self._scope
         ends = [] if any(part.type == "else_clause" for part in rest) else [before]
         if holds is not None:
@@ -401,13 +421,14 @@ class _Shell:
             self._round(node.children, repeats=True)
             self._scope.merge(before)
 
-    def _round(self, parts: Sequence[Node], *, repeats: bool) -> None:
-        """Read one round of a loop. ``repeats``: it stands for any number of them."""
-        outer = self._line.repeats, self._is_in_loop
+    def _round(self, parts: Sequence[Node], values: Sequence[Word] = (), *, repeats: bool) -> None:
+        """Read one round of a loop, whose variables have ``values``. ``repeats``: it stands for any number of them."""
+        outer = self._line.repeats, self._line.loop_items, self._is_in_loop
         self._line.repeats |= repeats
+        self._line.loop_items += tuple(value for value in values if value and value in self._line.patterns)
         self._is_in_loop = True
         self._sequence(parts)
-        self._line.repeats, self._is_in_loop = outer
+        self._line.repeats, self._line.loop_items, self._is_in_loop = outer
 
     def _read_lines(self, node: Node) -> bool:
         """Run ``while read NAME…`` once for each line. False if the loop is another, or its input is unknown."""
@@ -426,7 +447,7 @@ class _Shell:
                 self._scope.variables[name] = (field_text,)
             self._scope.check_size()
             self._stdin = _unknown
-            self._round([body], repeats=False)
+            self._round([body], fields, repeats=False)
         for name in names:
             self._scope.variables.pop(name, None)
         return True
@@ -443,7 +464,7 @@ class _Shell:
         for value in values if body else ():
             self._scope.variables[name] = (value,)
             self._line.outlines.assign(name)
-            self._round([body] if body else [], repeats=value is None)
+            self._round([body] if body else [], [value], repeats=value is None)
 
     def _declare(self, node: Node) -> None:
         """An assignment, or ``export``, ``local``, ``unset`` and the like."""
@@ -549,14 +570,33 @@ class _Shell:
         if words[0] == "test":
             return _Outcome(self._file_test(words[1:], directory), str)
         self._scope.run_builtin(words)
-        for name in words[1:] if words[0] in ("read", "mapfile", "readarray") else ():
-            self._line.outlines.assign(name or "")
+        if words[0] in ("read", "mapfile", "readarray"):
+            self._read_variables(words)
         outcome = self._run_started(words, directory, env)
         self._add(words, directory, env)
         stdin = self._stdin
         position = len(self._line.commands) - 1
-        outcome = outcome or _Outcome(None, cache(lambda: self._output(position, stdin)))
+        outcome = outcome or _Outcome(self._finds_item(words), cache(lambda: self._output(position, stdin)))
         return outcome._replace(proves=outcome.proves | 1 << position)
+
+    def _read_variables(self, words: list[Word]) -> None:
+        """Note what a builtin reads from its input. Only the values of ``mapfile -t NAME`` are worked out."""
+        for word in words[1:]:
+            self._line.outlines.assign(word or "")
+        match words:
+            case ["mapfile" | "readarray", "-t", str(name)] if text := self._stdin():
+                self._scope.variables[name] = tuple(text.removesuffix("\n").split("\n"))
+                self._scope.check_size()
+
+    def _finds_item(self, words: list[Word]) -> bool | None:
+        """Whether a ``grep`` of a loop's item succeeds, as in ``echo "$b" | grep -q tmp``. None for other commands."""
+        if words[0] not in _GREPS or None in words or not self._typed:
+            return None
+        items = self._line.items
+        text = self._stdin() if items.is_current(self._typed[-1].strip()) else None
+        if text is None or not items.is_current(text.strip()):
+            return None
+        return text_filters.finds([*map(str, words)], text, self._disk)
 
     def _output(self, position: int, stdin: Output) -> Word:
         """What the command at ``position`` in the line prints."""
@@ -630,6 +670,11 @@ class _Shell:
 
 def _is_reader(words: list[Word]) -> bool:
     return program_of(words) in READERS and program_of(words) not in SIGNALLERS
+
+
+def _ends_with_grep(stages: Sequence[Stage]) -> bool:
+    last = stages[-1].node if stages else None
+    return last is not None and text_of(last.child_by_field_name("name")) in _GREPS
 
 
 def _takes_output(redirect: Node) -> bool:

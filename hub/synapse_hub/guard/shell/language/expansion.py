@@ -11,6 +11,7 @@ from typing import Literal, NamedTuple, Protocol
 
 from tree_sitter import Node
 
+from synapse_hub.guard.shell.model import regex
 from synapse_hub.guard.shell.model.command import Word
 from synapse_hub.guard.shell.model.limits import Budget, Limit
 
@@ -89,6 +90,14 @@ def fits(text: str, nodes: Sequence[Node], shell: Shell) -> bool | None:
             parts.append(piece.text)
     pattern = "".join(parts)
     return fnmatchcase(text, pattern) if max(len(text), len(pattern)) <= _MAX_TRIMMED_CHARACTERS else None
+
+
+def regular_expression(nodes: Sequence[Node], shell: Shell) -> Word:
+    """The right side of ``=~``. None if it quotes an operator, which Bash then takes as text and Zsh does not."""
+    pieces = list(_pieces(nodes, shell, _UNQUOTED))
+    if any(piece.kind == "quoted" and regex.literal(piece.text) != piece.text for piece in pieces):
+        return None
+    return _joined(pieces)
 
 
 def document(body: Node, shell: Shell) -> Word:

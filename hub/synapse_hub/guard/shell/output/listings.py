@@ -24,6 +24,7 @@ _MAX_LINES = 2000
 _MAX_WORDS = 20
 _BY_HISTORY = ("merged", "no-merged", "contains", "no-contains")
 _CHANGE_TRACKING = ("fetch", "pull", "push", "remote")
+_KEEP_CURRENT_BRANCH = ("add", "branch", "commit", "fetch", "merge", "pull", "push", "reset", "restore", "tag")
 _ATOM = re.compile(r"%\(([^()]*)\)")
 
 # From the words and the top of the checkout to the lines of the output. None if they are unknown.
@@ -86,7 +87,8 @@ def _current_branch(words: GitWords, root: str, earlier: Sequence[Command]) -> W
             name = before.value("b", "B", "c", "C") if before.directory == words.directory else ""
             return f"{name}\n" if name else None
         renames = before.verb == "branch" and before.has("m", "M", "move")
-        if renames or not (only_reads(command) or before.verb in ("commit", "merge", "pull", "push", "reset")):
+        cleans_up = before.verb == "worktree" and before.subcommand in ("remove", "prune")
+        if renames or not (only_reads(command) or cleans_up or before.verb in _KEEP_CURRENT_BRANCH):
             return None
     if current := refs.branch(layout.git_dir_of(root)):
         return f"{current}\n"
@@ -133,6 +135,8 @@ def _formatted(form: str, branches: Iterable[Branch]) -> list[str] | None:
             "objectname": branch.commit,
             "refname": f"refs/heads/{branch.name}",
             "refname:short": branch.name,
+            "refname:strip=2": branch.name,
+            "refname:lstrip=2": branch.name,
             "upstream:short": branch.upstream,
             "upstream:track": branch.track and f"[{branch.track}]",
         }

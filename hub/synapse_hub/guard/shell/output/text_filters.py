@@ -17,11 +17,14 @@ _MAX_LINES = 2000
 _MAX_LINE_CHARACTERS = 1000
 _SED_SUBSTITUTION = re.compile(r"s([/|#])(?P<old>(?:(?!\1).)+)\1(?P<new>(?:(?!\1)[^&\\]){0,100})\1(?P<flags>g?p?)")
 _SED_SELECTION = re.compile(r"(/(?P<pattern>[^/]+)/|(?P<number>[0-9]{1,4}))(?P<negated>!?)(?P<verb>[dp])")
-_AWK = re.compile(r" *(?P<conditions>[^{]*?) *\{ *print \$(?P<field>[1-9]|NF);? *\} *")
+_AWK_PRINTED = r"\$(?P<field>[1-9]|NF)|substr\(\$0, *(?P<column>[1-9][0-9]?)\)"
+_AWK = re.compile(rf" *(?P<conditions>[^{{]*?) *\{{ *print ({_AWK_PRINTED})(?P<exit>; *exit)?;? *\}} *")
 _AWK_ROW_NUMBER = re.compile(r"NR *(?P<operator>[<>]=?|[=!]=) *(?P<number>\d{1,8})")
 _AWK_MATCH = re.compile(r"(\$(?P<field>[1-9]|NF) *(?=!?~))?(?P<negated>!?)(?(field)~ *)/(?P<pattern>(\\/|[^/])++)/")
 _AWK_EQUALITY = re.compile(r'\$(?P<field>[1-9]|NF) *(?P<operator>[=!]=) *"(?P<text>[^"\\]*)"')
 _COMPARISONS = {"<": lt, "<=": le, ">": gt, ">=": ge, "==": eq, "!=": ne}
+_EXPRESSION_OPTION = re.compile(r"-[A-Za-z]*e")
+_NUMBER = re.compile(r"[0-9]{1,4}")
 _RANGE = re.compile(r"(?P<first>[1-9]\d{0,3})(?P<dash>-(?P<last>\d{1,4})?)?")
 
 # Raises: Unsupported, OutOfTime.
@@ -30,12 +33,18 @@ _Filter = Callable[[Arguments, list[str], Disk], list[str]]
 
 def output_of(words: Sequence[str], stdin: Callable[[], Word], disk: Disk) -> Word:
     """None if it is unknown: another program or form, a file as input, or too much text."""
+    return _filtered(words, stdin, disk, ignored=())
+
+
+def _filtered(words: Sequence[str], stdin: Callable[[], Word], disk: Disk, ignored: Sequence[str]) -> Word:
     program = program_of([*words[:1]])
     if program not in _FILTERS:
         return None
     apply, flags, valued = _FILTERS[program]
     given = arguments([_as_count(word) if program in ("head", "tail") else word for word in words[1:]], valued)
-    if not given.options <= {*flags.split(), *valued.split()} or words.count("-e") > 1:
+    if not given.options <= {*flags.split(), *valued.split(), *ignored}:
+        return None
+    if sum(1 for word in words if _EXPRESSION_OPTION.match(word)) > 1:
         return None
     text = stdin()
     if text is None or text.count("\n") > _MAX_LINES or "\0" in text:
@@ -51,6 +60,12 @@ def output_of(words: Sequence[str], stdin: Callable[[], Word], disk: Disk) -> Wo
         return None
 
 
+def finds(words: Sequence[str], text: str, disk: Disk) -> bool | None:
+    """Tell whether a ``grep`` succeeds on ``text``, with or without ``-q``. None if it is unknown."""
+    output = _filtered(words, lambda: text, disk, ignored=("q", "quiet", "s"))
+    return None if output is None else bool(output)
+
+
 def _as_count(word: str) -> str:
     return f"-n{word[1:]}" if re.fullmatch(r"-\d+", word) else word
 
@@ -63,6 +78,10 @@ def _operand(given: Arguments, *more: Word) -> str:
     raise Unsupported
 
 
+def _expression(given: Arguments) -> str:
+    return _operand(given, given.value("e")) if given.has("e") else _operand(given)
+
+
 def _parsed(form: re.Pattern[str], text: Word) -> re.Match[str]:
     if not (parts := form.fullmatch(text or "")):
         raise Unsupported
@@ -70,7 +89,7 @@ def _parsed(form: re.Pattern[str], text: Word) -> re.Match[str]:
 
 
 def _grep(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
-    pattern = _operand(given, given.value("e")) if given.has("e") else _operand(given)
+    pattern = _expression(given)
     extended = given.has("E", "F")
     if given.has("F"):
         pattern = regex.literal(pattern)
@@ -82,12 +101,19 @@ def _grep(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
         around = "^({})$" if given.has("x") else r"(^|\W)({})(\W|$)"
         pattern = (around if extended else re.sub(r"[()|]", r"\\\g<0>", around)).format(pattern)
     wanted = Regex(pattern, disk.check_time, extended=extended)
-    return [line for line in lines if wanted.occurs_in(line.lower() if given.has("i") else line) != given.has("v")]
+    found = [line for line in lines if wanted.occurs_in(line.lower() if given.has("i") else line) != given.has("v")]
+    if given.has("m"):
+        found = found[: int(_parsed(_NUMBER, given.value("m"))[0])]
+    if not given.has("o"):
+        return found
+    if given.has("i", "v", "w") or wanted.occurs_in(""):
+        raise Unsupported
+    return [line[start:end] for line in found for start, end in wanted.spans(line)]
 
 
 def _sed(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
     """One command. It prints either by default, or with ``-n`` and ``p``."""
-    text, extended = _operand(given), given.has("E", "r")
+    text, extended = _expression(given), given.has("E", "r")
     if given.has("n") != text.endswith("p"):
         raise Unsupported
     if script := _SED_SUBSTITUTION.fullmatch(text):
@@ -119,7 +145,10 @@ def _awk(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
     for condition in script["conditions"].split("&&") if script["conditions"] else ():
         holds = _awk_condition(condition.strip(), disk)
         rows = [(number, line) for number, line in rows if holds(number, line)]
-    return [_awk_field(line, script["field"]) for _, line in rows]
+    if script["exit"]:
+        rows = rows[:1]
+    start = int(script["column"] or 1) - 1
+    return [_awk_field(line, script["field"])[start:] for _, line in rows]
 
 
 def _awk_condition(text: str, disk: Disk) -> Callable[[int, str], bool]:
@@ -187,6 +216,8 @@ def _uniq(given: Arguments, lines: list[str], _: Disk) -> list[str]:
 
 
 def _tr(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    if given.operands == ["\\n", " "] and not given.options:
+        return ["".join(f"{line} " for line in lines)]
     characters = _operand(given)
     if len(given.options) != 1 or not characters or not {*characters}.isdisjoint("\\-[\n"):
         raise Unsupported
@@ -197,15 +228,24 @@ def _tr(given: Arguments, lines: list[str], _: Disk) -> list[str]:
     return [line.translate(table) for line in lines]
 
 
+def _xargs(given: Arguments, lines: list[str], _: Disk) -> list[str]:
+    """Without a command it prints its words on one line, which is the usual way to trim them."""
+    text = " ".join(lines)
+    if given.operands or not {*text}.isdisjoint("'\"\\"):
+        raise Unsupported
+    return [" ".join(text.split())]
+
+
 # By program: its function, its options without a value, and those with one.
 _FILTERS: dict[str, tuple[_Filter, str, str]] = {
-    **dict.fromkeys(("grep", "egrep"), (_grep, "v E F i w x", "e")),
+    **dict.fromkeys(("grep", "egrep"), (_grep, "v E F i o w x", "e m")),
     "awk": (_awk, "", ""),
     "cut": (_cut, "", "c d f"),
     "head": (_head, "", "n"),
-    "sed": (_sed, "E r n", ""),
+    "sed": (_sed, "E r n", "e"),
     "sort": (_sort, "r u n", ""),
     "tail": (_tail, "", "n"),
     "tr": (_tr, "d s", ""),
     "uniq": (_uniq, "", ""),
+    "xargs": (_xargs, "", ""),
 }

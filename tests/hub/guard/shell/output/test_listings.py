@@ -49,7 +49,9 @@ KNOWN = [
     *("git worktree list", "git -C .git/w worktree list --porcelain", "git worktree list | sed 1d", "seq 3", "seq 2 4"),
     *("git worktree list --porcelain | sed -n 's/^worktree //p'", "git worktree list | sed -n /used/p"),
     *("git worktree list | sed 's|^/||'", "git worktree list | awk '/git\\/w/ {print $1}'"),
-    "git branch | sed -n '2!p'",
+    *("git branch | sed -n '2!p'", "git branch | sed -e 's/^[ *+]*//'", "git branch | xargs", "seq 3 | tr '\\n' ' '"),
+    *("git branch | grep -m1 m", "git branch | grep -o 'e[a-z]'", "git branch | awk '/m/{print $NF; exit}'"),
+    *("git branch | awk '{print substr($0, 3)}'", "git branch --format '%(refname:lstrip=2)'"),
     "printf '%s\\n' 10 9 10 | sort -nu",
     *("find d", "find d/ link -type f", "find link/ -iname '*.py'", "find . -maxdepth 1 -type l", "find missing"),
     *("find . -name .git -prune -o -empty -print", "find d -mindepth 2", "find d ! -path '*/e/*' -a -not -type d"),
@@ -64,7 +66,7 @@ UNKNOWN = [
     *("git branch --merged missing", "git diff --name-only topic", "git diff --name-only -- ':!a'"),
     *("git -C build/nested ls-files -o", "git init -q made; git -C made branch", "git stash; git diff --name-only"),
     *("git switch topic; git branch --merged", "find -L d", "find d -perm 644", "find d \\( -name a", "find d -o"),
-    "cp -r d made; find made",
+    *("cp -r d made; find made", "git branch | sed -ne 1p -e 2p", "git branch | xargs touch"),
 ]
 
 
@@ -103,6 +105,8 @@ def test_the_output_of_other_forms_is_unknown(source, top):
         ("git branch --no-merged main | while read -r b; do use \"$b\"; done", ["topic"]),
         ("git branch | grep nothing | xargs -r use", []),
         ("git ls-files -z -d | xargs -0 -n1 use", ["gone"]),
+        ("mapfile -t all < <(git branch --format '%(refname:short)' -l 'm*'); use ${all[@]}", ["main", "merged"]),
+        ("git worktree remove x; git branch -D y; use $(git -C .git/w branch --show-current)", ["used"]),
     ],
 )  # fmt: skip
 def test_the_words_reach_the_command(line, expected, top):
@@ -118,6 +122,14 @@ def test_the_words_reach_the_command(line, expected, top):
         *("case $b in m*|used) continue;; topic) use 1;; esac; use $b", "case $b in fix/*) use $b;; *) use 1;; esac"),
         *("(continue); use $b", "grep -q x gone && continue; use $b", "for i in 1; do continue; done; use $b"),
         *("if grep -q x gone; then continue; fi; use $b", 'use "$b" "$rest"', "[ $b = main ] && { continue; }; use $b"),
+        *("[[ $b =~ ^m ]] && use $b", "[[ ! $b =~ ^(main|used)$ ]] || continue; use $b", '[[ $b =~ "x/" ]] && use $b'),
+        *("re='^[t-u]+'; [[ $b =~ $re ]] && use $b", "[[ $b == m* && $b != main || $b = used ]] && use $b"),
+        *("[[ -n $b && ! ( $b == m* ) ]] && use $b", '[ "$b" != main -a ! "$b" = used ] && use $b'),
+        *("echo $b | grep -q ^m && use $b", "if ! echo $b | grep -qE 'in|ed'; then use $b; fi"),
+        *('grep -qv m <<<"$b" || continue; use $b', "if printf %s $b | grep -i old >/dev/null; then use $b; fi"),
+        *("[[ $(basename $b) == O* ]] && use $b", "case ${b##*/} in m*) use $b;; esac", "cat $b | grep -q m || use $b"),
+        "if [ $b = main ]; then use 1; elif [[ $b == m* ]]; then use 2; else continue; fi; use $b",
+        "[[ -n $(use $b >&3) && $b == x ]] 3>&1",
     ],
 )
 def test_a_loop_picks_the_same_items_as_in_the_shell(body, top):
