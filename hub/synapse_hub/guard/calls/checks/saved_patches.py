@@ -1,4 +1,4 @@
-"""Whose uncommitted lines go when a patch file, a here-document or `synapse-git diff` is applied in reverse."""
+"""Whose uncommitted lines go when a patch, a here-document, a stash or `synapse-git diff` is applied in reverse."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
+from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
@@ -48,6 +49,8 @@ def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
             changed = [file for text in _texts(command, applied) for file in _by_text(scene, here, applied, text)]
         elif command.applies.program == "synapse-git" and applied.is_reverse:
             changed = [*_by_writer(scene, here, command.applies)]
+        elif patch := _stashed_patch(here, command.applies):
+            changed = [*_by_text(scene, here, applied, patch)]
         else:
             continue
         if lost := tuple(file for file in changed if file.owners - {OWN}):
@@ -72,6 +75,20 @@ def _by_writer(scene: Scene, here: Checkout, diff: Command) -> Iterator[File]:
         elif given.operands:
             owners = frozenset(owner for owner in owners if given.operands[0] in (owner.name, owner.ended))
         yield File(path, owners)
+
+
+def _stashed_patch(here: Checkout, show: Command) -> bytes:
+    """What a ``git stash show -p`` prints; empty for another command."""
+    revision = reversed_patches.shown_stash(show)
+    stash = git.commit_id(here.root, revision) if revision else ""
+    if not stash:
+        return b""
+    given = arguments(show.words[1:], "")
+    diff = ["diff-tree", "-p", "-R"] if given.has("R") else ["diff-tree", "-p"]
+    patches = [git.output(here.root, *diff, f"{stash}^", stash, ok=(0, 128))]
+    if given.has("u", "include-untracked") and (untracked := git.commit_id(here.root, f"{stash}^3")):
+        patches.append(git.output(here.root, *diff, "--root", untracked))
+    return os.fsencode("\n".join(patches))[:HISTORY_MAX_FILE_BYTES]
 
 
 def _texts(command: Command, applied: Application) -> Iterator[bytes]:

@@ -111,9 +111,21 @@ def _last_diff(commands: Sequence[Command], typed: Sequence[str]) -> Command | N
     return None
 
 
+def shown_stash(command: Command) -> str:
+    """The revision of the entry that a ``git stash show`` prints; '' for another command or an unknown entry."""
+    if git_verb(command) != "stash":
+        return ""
+    match arguments(after_git_verb(command), _DIFF_VALUED).operands:
+        case ["show"]:
+            return "refs/stash"
+        case ["show", str(entry)]:
+            return f"stash@{{{entry}}}" if entry.isdecimal() else entry
+    return ""
+
+
 def _prints_diff(command: Command) -> bool:
     is_ours = command.program == "synapse-git" and command.words[1:2] == ["diff"]
-    if not (is_ours or command.program == "diff" or git_verb(command) in _GIT_DIFFS):
+    if not (is_ours or command.program == "diff" or git_verb(command) in _GIT_DIFFS or shown_stash(command)):
         return False
     given = arguments(command.words[1:], _DIFF_VALUED)
     return _SUMMARIES.isdisjoint(given.options) or "p" in given.options
@@ -124,7 +136,7 @@ def effects(command: Command) -> Iterator[Effect]:
     diff, applied = command.applies, application(command)
     if diff is None or applied is None:
         return
-    if diff.program == "git":
+    if git_verb(diff) in _GIT_DIFFS:
         yield from _of_git_diff(diff, applied)
     elif diff.program == "diff" and applied.is_reverse:
         match arguments(diff.words[1:], "U C L x label").operands:

@@ -33,6 +33,8 @@ def test_an_agent_removes_its_own_worktrees_in_any_way_but_not_the_persons(box, 
             f"for w in {repo}-scratch*; do {REMOVE}; done",
             f"{PATHS} | grep scratch | while read -r w; do {REMOVE}; done",
             f"git worktree list | while read -r w _; do case $w in *scratch*) {REMOVE};; esac; done",
+            f'for w in $({PATHS}); do if [[ $(basename "$w") =~ scratch[0-9]+$ ]]; then {REMOVE}; fi; done',
+            f'{PATHS} | while read -r w; do echo "$w" | grep -q scratch && {REMOVE}; done',
             f"git worktree add ../scratch2; for w in $({PATHS} | grep scratch); do {REMOVE}; done",
             f'w=$(mktemp -d); git worktree add "$w"; make; {REMOVE}',
             f"w=$(./fresh-path); trap '{REMOVE}' EXIT; git worktree add $w; make",
@@ -67,13 +69,15 @@ def test_a_reversed_diff_is_a_discard(box, repo, holder):
     agent.write("src/b.py")
     agent.edit("src/long.txt", "\n25\n", "\n25\n}\n")
     agent.run(f"git diff >{saved}.own")
+    sh(box, repo, "git stash store $(git stash create)")
     if holder == "agent":
         other = SimulatedAgent(box, repo)
         other.edit("src/long.txt", "\n5\n", "\n5\n}\n")
     else:
         sh(box, repo, r"perl -pi -e 's/^5$/5\n}/' src/long.txt")
-    sh(box, repo, f"git diff >{saved}; git diff -R >{saved}.back")
+    sh(box, repo, f"git diff >{saved}; git diff -R >{saved}.back; git stash store $(git stash create)")
     discards = [
+        *("git stash show -p | git apply -R", "git stash show -p -R stash@{0} | patch -p1"),
         *("git diff src/long.txt | git apply -R", "git diff HEAD -- src | patch -Rp1", "git diff -R | git apply"),
         *("git apply --reverse <(git diff)", 'd=$(git diff); echo "$d" | git apply -R', "git diff >p; git apply -R p"),
         *("git diff >p; git diff src/b.py; patch -R -p1 <p", "cd src; git diff long.txt | git -C .. apply -R"),
@@ -83,6 +87,7 @@ def test_a_reversed_diff_is_a_discard(box, repo, holder):
         f"synapse-git diff {other.name if holder == 'agent' else 'you'} | git apply -R",
     ]
     harmless = [
+        *("git stash show -pu 1 | git apply -R", "git stash show -p | git apply", "git stash show -p 9 | git apply -R"),
         *("git diff src/b.py | git apply -R", f"git diff; git apply -R {saved}.own", "git diff | git apply -R --check"),
         *("git diff | patch -R -p1 --dry-run", "git diff HEAD~2 HEAD~ | git apply -R", f"git apply {saved}"),
         *("git diff | git apply -R --include=src/b.py", f"git apply -R --exclude='*.txt' {saved}"),
