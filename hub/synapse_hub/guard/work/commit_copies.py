@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
-from itertools import pairwise
+from itertools import dropwhile, pairwise
 
 from synapse_git.base import files
 from synapse_git.merging import dropped_commits
@@ -47,19 +47,15 @@ class CommitCopies:
     def sources(self, here: Checkout, moves: Sequence[Move]) -> dict[str, list[str]]:
         """For each new commit, where its changes come from. That includes itself, unless it is only rebased."""
         sources: dict[str, list[str]] = {}
-        rebase_start = None
-        for index, move in enumerate(moves):
+        for move in moves:
             action = move.action
-            if action.rebases and action.step == "start":
-                rebase_start = index
-            elif action.rebases and action.step == "finish" and rebase_start is not None:
-                sources.update(_of_rebase(here.root, moves[rebase_start : index + 1], sources))
-                rebase_start = None
-            elif action.verb == "reset" and move.old != move.new:
+            if action.verb == "reset" and move.old != move.new:
                 self.expect(here, [f"{move.new}..{move.old}"])
             elif move.commits:
                 amended = [move.old] if action.step in ("amend", "squash", "fixup") else []
                 sources[move.new] = [move.new, *amended, *self._recommitted(here, move.new)]
+        for rebase in _rebases([*_unseen_start(here, moves), *moves]):
+            sources.update(_of_rebase(here.root, rebase, sources))
         return sources
 
     def _recommitted(self, here: Checkout, commit: str) -> list[str]:
@@ -67,6 +63,33 @@ class CommitCopies:
         for revision in dict.fromkeys(self._uncommitted.pop(here.git_dir, [])):
             candidates += dropped_commits.listed(here.root, "--no-walk", revision)
         return dropped_commits.carried_by(here.root, candidates[-_MAX_COMPARED_COMMITS:], commit)
+
+
+def _rebases(moves: Sequence[Move]) -> Iterator[Sequence[Move]]:
+    """Yield the moves of each completed rebase. On a detached HEAD, Git logs no last step, so it ends with a pick."""
+    spans: list[list[int]] = []
+    for index, move in enumerate(moves):
+        if move.action.rebases and move.action.step == "start":
+            spans.append([index])
+        elif move.action.rebases and spans:
+            spans[-1].append(index)
+    for span in spans:
+        first, last = span[0], span[-1]
+        if moves[last].action.step != "abort":
+            yield moves[first : last + 1]
+
+
+def _unseen_start(here: Checkout, moves: Sequence[Move]) -> list[Move]:
+    """Look up the start of a rebase that was under way when the hub first saw its worktree."""
+    if not moves or not moves[0].action.rebases or not moves[0].commits:
+        return []
+    log = refs.head_log(here.git_dir, len(moves) + _MAX_COMPARED_COMMITS)
+    earlier = dropwhile(lambda entry: entry.message != moves[0].how, log)
+    for entry, before in pairwise(earlier):
+        move = Move(before.commit, entry.commit, entry.message)
+        if move.action.rebases and move.action.step == "start":
+            return [move]
+    return []
 
 
 def _of_rebase(root: str, moves: Sequence[Move], known: dict[str, list[str]]) -> dict[str, list[str]]:
@@ -93,7 +116,8 @@ def _of_rebase(root: str, moves: Sequence[Move], known: dict[str, list[str]]) ->
 
 def _tip_before(root: str, moves: Sequence[Move]) -> str:
     """The old tip of a rebased branch. HEAD was elsewhere if the command has named that branch."""
-    branch = moves[-1].action.detail.partition(LOCAL)[2]
+    end = moves[-1].action
+    branch = end.detail.partition(LOCAL)[2] if end.step == "finish" else ""
     for newer, older in pairwise(branch_logs.reflog(root, branch) if branch else []):
         if newer.commit.id == moves[-1].new and newer.action.rebases:
             return older.commit.id
