@@ -13,6 +13,7 @@ from dataclasses import replace
 from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
 from synapse_git.base.errors import CheckoutError
+from synapse_git.landing.stages import work_merges
 from synapse_git.repo import git, mainlines, partial_clones, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import merge_conflicts
@@ -134,7 +135,6 @@ def landing_name(here: Checkout, source: str) -> str:
 
 def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str], cleared: Collection[str]) -> Update:
     is_forward = not _has_committed(scene, here) and not _has_local_commits(here, source)
-    has_staged_work = False
     in_the_way = incoming.intersection(scene.files_of(here, Relation.DOUBTFUL, *rights.LIVE))
     conflicts: tuple[str, ...] = ()
     if incoming and not is_forward:
@@ -146,11 +146,10 @@ def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str],
             uncommitted = _still_uncommitted(scene, here) - set(cleared)
             staged = changed_files(here, "--cached") & uncommitted
             in_the_way |= staged | (incoming & uncommitted)
-            has_staged_work = not staged.isdisjoint(incoming)
 
     rebases = resolve.pulls_by_rebase(here.root, {})
     only_forward = resolve.setting(here.root, "pull.ff") == "only"
-    cannot_land = has_staged_work or (only_forward and not rebases and not is_forward)
+    cannot_land = _stops_landing(here, source, in_the_way) or (only_forward and not rebases and not is_forward)
     return Update(
         source=source,
         in_the_way=tuple(sorted(in_the_way)),
@@ -160,6 +159,17 @@ def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str],
         is_forward=is_forward,
         is_linear=rebases or only_forward,
     )
+
+
+def _stops_landing(here: Checkout, source: str, paths: Collection[str]) -> bool:
+    """Would `land` refuse to merge ``source`` into one of these uncommitted files? If that is unclear, let it try."""
+    if not paths:
+        return False
+    try:
+        obstacles = work_merges.foreseen_obstacles(here, refs.head(here.git_dir), git.commit_id(here.root, source))
+    except CheckoutError:
+        return False
+    return not obstacles.keys().isdisjoint(paths)
 
 
 def _only_advances(scene: Scene, here: Checkout, update: Update, cleared: Collection[str]) -> bool:

@@ -122,3 +122,11 @@ def test_a_partial_clone_that_lacks_the_new_versions_is_still_checked(box, agent
     box.done("git", "fetch", "-q", "--filter=blob:none", "origin")
     for command in ("git pull --rebase --autostash", "git merge origin/main"):
         assert "text are in its way" in puller.dry_run(command).refusal
+
+
+def test_land_is_not_advised_if_it_conflicts_with_the_uncommitted_lines(box, agents):
+    puller, writer = agents
+    writer.edit("text", "line 40\n", "forty\n")
+    colleague_changes(box, "text")
+    refusal = puller.dry_run(MERGING_PULL).refusal
+    assert "check --wait" in refusal and "synapse-git land" not in refusal
