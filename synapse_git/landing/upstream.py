@@ -10,20 +10,20 @@ import time
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import makers
+from synapse_git.landing.destinations import move_main
 from synapse_git.landing.destinations.local_main import LocalMain
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages import approval, checks, claims, combine, people, pull_plan
+from synapse_git.landing.stages import approval, checks, claims, combine, people, pull_plan, pull_worktree
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.landing.stages.pull_plan import PullPlan
-from synapse_git.merging.merged_cache import MergedPart
 from synapse_git.repo.checkout import Checkout
 
-_MAX_ROUNDS = 5
+_MAX_ROUNDS = 10
 _MAKERS_TIMEOUT_S = 3.0
 _FRESH_FETCH_S = 60.0
 _POLL_S = 0.03
@@ -52,7 +52,10 @@ def bring_in(invocation: Invocation, local: Branch, steps: Steps | None) -> Outc
 
 def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | None, outcome: Outcome) -> bool:
     """False if the branch has moved meanwhile. Raises: NotLanded, CheckoutError, Refused."""
-    here, local = invocation.checkout, destination.main()
+    here = invocation.checkout
+    if steps:
+        move_main.wait_for_commit(here.root)
+    local = destination.main()
     checks.check_checkout(invocation, local)
     people.record_changes(invocation, local.root)
     with approval.applicant(invocation) as caller:
@@ -72,12 +75,16 @@ def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | Non
         return True
     commit = _combine(invocation, steps, plan, outcome)
     candidate = Candidate(plan.fetched, local, commit, branches.changes(here, local.commit, commit), (), steps)
-    if destination.main() != local:
-        return False
-    destination.check_paths(local, [*candidate.changes], (), commit)
-    if question:
-        approval.require_for_pull(invocation, question.reason, question.ids)
-    return destination.deliver(candidate, steps, outcome)
+    try:
+        if question:
+            destination.check_paths(local, [*candidate.changes], (), commit)  # never ask about what must fail
+            approval.require_for_pull(invocation, question.reason, question.ids)
+        return destination.deliver(candidate, steps, outcome)
+    except checks.WorkOnMain as failure:
+        if destination.main() != local:  # that work may be committed by now
+            return False
+        failure.fix += f"\n  Or go on in a worktree:  {pull_plan.in_a_worktree(here, plan, plan.verb)}"
+        raise
 
 
 def _describe(here: Checkout, plan: PullPlan) -> str:
@@ -95,16 +102,16 @@ def _combine(invocation: Invocation, steps: Steps, plan: PullPlan, outcome: Outc
         return plan.fetched.commit
     here = invocation.checkout
     try:
-        copy = combine.add_temporary_worktree(here, steps, plan.local._replace(ref=""))
-        detached = copy._replace(name=copy.root)
-        # Git's own merge base counts: unlike a landing, a pull must not bring back what the upstream has reverted.
-        combined = combine.combine(here, steps, detached, plan.fetched, plan.method, MergedPart(plan.base, plan.base))
+        combined = pull_worktree.combine_commits(invocation, steps, plan, plan.method)
         _wait_for_makers(invocation, plan, combined.commit)
     except NotLanded as failure:
         if failure.reason is Reason.CONFLICT:
             raise _conflict(here, plan, failure) from None
-        failure.detail, failure.fix = f"Git could not combine it with {plan.local.shown}", ""
+        failure.detail = f"Git could not combine it with {plan.local.shown}"
+        failure.fix = "Nothing has changed. Mend that, then land again"
         raise
+    except OSError as error:
+        raise CheckoutError(f"its temporary worktree cannot be written: {error.strerror}") from error
     finally:
         combine.remove_temporary_worktrees(here, steps)
     for path in combined.changelogs:
@@ -125,7 +132,6 @@ def _wait_for_makers(invocation: Invocation, plan: PullPlan, tip: str) -> None:
 
 def _conflict(here: Checkout, plan: PullPlan, failure: NotLanded) -> NotLanded:
     names = texts.few([*map(repo_paths.show, failure.paths)], 10)
-    verb = "rebase" if plan.method is Method.REBASE else "merge"
-    fix = f"Resolve that in a worktree:  {pull_plan.in_a_worktree(here, plan, verb)}"
+    fix = f"Resolve that in a worktree:  {pull_plan.in_a_worktree(here, plan, plan.verb)}"
     detail = f"it conflicts with commits of {plan.local.shown} in {names}"
     return NotLanded(Reason.CONFLICT, detail, fix, paths=failure.paths)

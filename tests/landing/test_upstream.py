@@ -1,5 +1,7 @@
 """`land origin/main` is a pull beneath uncommitted work."""
 
+import json
+
 import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent
@@ -56,6 +58,8 @@ def test_a_working_agents_commit_is_not_rebased_even_after_its_own_rebase(behind
     agent.write("ours")
     agent.run("git add ours && git commit -qm ours && synapse-git land origin/main")
     assert behind.at("main^") == behind.at("origin/main")
+    (turn,) = json.loads(behind.sh(f"synapse-git turns {agent.name} --json"))["turns"]
+    assert len(turn["commits"]) == 1
     upstream(behind, "echo more >more")
     refused = behind.outcome("origin/main")
     assert agent.name in refused["detail"]
@@ -78,3 +82,48 @@ def test_the_persons_edit_and_the_setting_need_an_approval_also_from_a_script(be
     assert "the user's uncommitted edits" in agent.run("sh ../pull", check=False).text
     assert behind.at("main") != behind.at("origin/main")
     agent.exit()
+
+
+def hook(project, path, script):
+    (project.root / path).write_text(f"#!/bin/sh\n{script}\n")
+    (project.root / path).chmod(0o755)
+
+
+def test_the_hooks_of_a_pull_run_once_and_find_the_projects_packages(behind):
+    behind.commit("printf 'node_modules\\n.hooks\\n' >.gitignore; mkdir node_modules .hooks")
+    ran = behind.root.parent / "ran"
+    hook(behind, "node_modules/tool", f'echo "$1" >>"{ran}"')
+    for name in ("post-checkout", "commit-msg", "post-merge"):
+        hook(behind, f".hooks/{name}", f"node_modules/tool {name}")
+    behind.sh("git config core.hooksPath .hooks")
+    assert behind.outcome("origin/main")["status"] == "landed"
+    assert ran.read_text().split() == ["commit-msg", "post-merge"]
+
+
+def test_it_waits_for_a_commit_with_a_slow_hook(behind):
+    hook(behind, ".git/hooks/pre-commit", "touch ../committing; sleep 4")
+    behind.sh(
+        "echo more >>src/a.py; git commit -qam slow &"
+        "until [ -e ../committing ]; do sleep 0.05; done; synapse-git land origin/main && wait"
+    )
+    assert behind.at("main^2") == behind.at("origin/main")
+
+
+def test_commits_can_be_published_past_uncommitted_lines_that_conflict(behind):
+    behind.commit("echo ours >ours")
+    behind.sh("echo mine >n; git -C ../up config receive.denyCurrentBranch updateInstead")
+    for line in behind.outcome("origin/main")["fix"].splitlines()[1:]:
+        behind.sh(line.partition(":  ")[2])
+    assert behind.sh("cat ../up/ours n") == "ours\nmine"
+
+
+def test_a_rebase_conflict_that_was_resolved_in_the_advised_worktree_does_not_return(behind):
+    behind.sh("git config pull.rebase true; git -C ../up config receive.denyCurrentBranch updateInstead")
+    behind.commit("echo ours >n")
+    rebase, push = (line.partition(":  ")[2] for line in behind.outcome("origin/main")["fix"].splitlines())
+    place = push.split()[2]
+    behind.sh(f"{rebase} || cd {place}; echo both >n; git add n; GIT_EDITOR=true git rebase --continue; {push}")
+    behind.commit("echo later >later")
+    assert behind.outcome("origin/main")["status"] == "landed"
+    assert behind.at("main^") == behind.at("origin/main")
+    assert behind.sh("cat n later") == "both\nlater"

@@ -75,6 +75,7 @@ class LocalMain:
         check_main(self._invocation, main, paths, people, commit, base)
 
     def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:
+        move_main.wait_for_commit(candidate.main.root)
         with uninterrupted():
             branch, main = candidate.branch, self.main()
             if main.commit != candidate.main.commit:

@@ -8,6 +8,7 @@ from contextlib import closing, contextmanager, nullcontext
 from synapse_git.agents import agent_names, consent, pending_calls, process_calls
 from synapse_git.agents.consent import Stake, Topic
 from synapse_git.base.errors import Refused
+from synapse_git.client.hub_actors import HubActors
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded
@@ -30,7 +31,7 @@ def applicant(invocation: Invocation) -> Iterator[permission.Applicant]:
 
     store = opening.open_store(caller.env, here)
     with closing(store) if store else nullcontext():
-        yield permission.Applicant(caller.agent, works_in, caller.hub, store)
+        yield permission.Applicant(caller.agent, works_in, caller.hub, store, HubActors(caller.hub))
 
 
 def require_for_pull(invocation: Invocation, reason: str, ids: tuple[str, ...]) -> None:

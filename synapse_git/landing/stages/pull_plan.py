@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from synapse_git.agents import rights
-from synapse_git.agents.known_actors import KnownActors
 from synapse_git.agents.rights import Relation, Verb
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work.relations import Viewpoint
@@ -28,12 +27,20 @@ _OFF = ("false", "no", "off", "0")
 
 
 class PullPlan(NamedTuple):
-    """``local`` takes ``fetched``. ``base``: their merge base. ``method``: None for a fast-forward."""
+    """``local`` takes ``fetched``. ``method``: None for a fast-forward.
+
+    ``base``: their merge base, or the last local commit of which ``fetched`` has a rebased copy.
+    """
 
     local: Branch
     fetched: Branch
     base: str
     method: Method | None
+
+    @property
+    def verb(self) -> str:
+        """The Git command that does the same."""
+        return "rebase" if self.method is Method.REBASE else "merge"
 
 
 class Question(NamedTuple):
@@ -68,7 +75,7 @@ def make(here: Checkout, local: Branch, caller: Applicant) -> PullPlan | None:
     if not rebases:
         return plan._replace(method=Method.MERGE_MAIN)
     _check_rebase(here, plan, caller, keeps_merges=rebase in ("merges", "m"))
-    return plan._replace(method=Method.REBASE)
+    return plan._replace(method=Method.REBASE, base=_last_published(here, plan, caller.history))
 
 
 def question(here: Checkout, plan: PullPlan, agent: Applicant) -> Question | None:
@@ -89,9 +96,11 @@ def question(here: Checkout, plan: PullPlan, agent: Applicant) -> Question | Non
 
 def in_a_worktree(here: Checkout, plan: PullPlan, verb: str) -> str:
     """Advise the command that runs ``git VERB UPSTREAM`` on a copy of the branch, and the push of its result."""
-    place = texts.shell(f"{here.root}-{plan.local.commit[:7]}")
+    place = texts.shell(f"{here.root}-{os.urandom(3).hex()}")  # several agents may get this advice
     add = f"git -C {texts.shell(here.root)} worktree add --detach {place}"
     command = f"{add} && git -C {place} {verb} {texts.shell(plan.fetched.name)}"
+    if plan.base == plan.local.commit:  # there is nothing to publish
+        return command
     target = remotes.upstream(here.common_dir, plan.local.name)
     if target is None or target.name != plan.local.name:  # it only started from that branch
         return command
@@ -124,9 +133,36 @@ def _check_rebase(here: Checkout, plan: PullPlan, caller: Applicant, *, keeps_me
         raise NotLanded(Reason.REMOTE, detail, fix)
 
 
+def _last_published(here: Checkout, plan: PullPlan, history: Store | None) -> str:
+    """Skip the oldest local commits that were rebased in another worktree and pushed. Returns the last, or the base.
+
+    Git does not recognise a copy in which a conflict was resolved, and would stop at that conflict again.
+    """
+    local_span = f"{plan.base}..{plan.local.commit}"
+    if history is None or branches.count(here, "--merges", local_span):
+        return plan.base
+    published = set[str]()
+    for commit in git.output(here.root, "rev-list", f"{plan.base}..{plan.fetched.commit}", "--").split():
+        originals = _originals(history, commit)
+        if commit not in originals:  # a pick or an amend may have left something out
+            published.update(originals)
+    last = plan.base
+    for commit in git.output(here.root, "rev-list", "--reverse", local_span, "--").split():
+        if not published.issuperset(_originals(history, commit)):
+            break
+        last = commit
+    return last
+
+
+def _originals(history: Store, commit: str) -> Sequence[str]:
+    """List the commits in which the changes of ``commit`` were first made."""
+    maker = makers.of(history, "commit", commit)
+    return maker.originals if maker and maker.originals else (commit,)
+
+
 def _working_makers(commits: Sequence[str], caller: Applicant) -> list[str]:
     """Name the other agents whose commits the caller may not rebase."""
-    actors = KnownActors(caller.env)
+    actors = caller.actors
     view, names = Viewpoint(actors, caller.name), set()
     for maker in _first_makers(commits, caller.history) if caller.history else ():
         session = actors.get(maker.agent)
@@ -141,9 +177,7 @@ def _working_makers(commits: Sequence[str], caller: Applicant) -> list[str]:
 def _first_makers(commits: Sequence[str], history: Store) -> Iterator[Maker]:
     """Yield the agents that have made these commits. For a copy, those are the makers of its originals."""
     for commit in commits:
-        copier = makers.of(history, "commit", commit)
-        originals = copier.originals if copier else ()
-        for original in originals or (commit,):
+        for original in _originals(history, commit):
             maker = makers.of(history, "commit", original)
             if maker and maker.agent:
                 yield maker
@@ -153,7 +187,7 @@ def _edited_by_person(here: Checkout, paths: Sequence[str], agent: Applicant) ->
     """What was never recorded counts as the person's."""
     if agent.history is None:
         return [*paths]
-    view = Viewpoint(KnownActors(agent.env), agent.name)
+    view = Viewpoint(agent.actors, agent.name)
     worktree = agent.history.worktree(os.path.realpath(here.root)).id
     found = []
     for path in paths:

@@ -133,7 +133,8 @@ def _applicant(scene: Scene, here: Checkout) -> permission.Applicant:
         there = scene.checkout(root)
         return there is not None and scene.presence.has_worked_in(scene.agent, there)
 
-    return permission.Applicant(scene.agent, works_in, scene.sessions.env, scene.work.histories.of(here).store)
+    history = scene.work.histories.of(here).store
+    return permission.Applicant(scene.agent, works_in, scene.sessions.env, history, scene.sessions.actors)
 
 
 def merged_by_hand(scene: Scene, here: Checkout, effect: Effect) -> Iterator[Landing]:
