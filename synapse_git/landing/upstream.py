@@ -46,12 +46,15 @@ def bring_in(invocation: Invocation, local: Branch, steps: Steps | None) -> Outc
         outcome.failure = failure
     except CheckoutError as error:
         outcome.failure = NotLanded(Reason.GIT, texts.said(error, most=None))
+    except OSError as error:
+        detail = f"a file operation has failed: {error.strerror}"
+        outcome.failure = NotLanded(Reason.GIT, detail, "Is the disk full? Mend that, then land again")
     outcome.notes = []
     return outcome
 
 
 def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | None, outcome: Outcome) -> bool:
-    """False if the branch has moved meanwhile. Raises: NotLanded, CheckoutError, Refused."""
+    """False if the branch has moved meanwhile. Raises: NotLanded, CheckoutError, OSError, Refused."""
     here = invocation.checkout
     if steps:
         move_main.wait_for_commit(here.root)
@@ -110,8 +113,6 @@ def _combine(invocation: Invocation, steps: Steps, plan: PullPlan, outcome: Outc
         failure.detail = f"Git could not combine it with {plan.local.shown}"
         failure.fix = "Nothing has changed. Mend that, then land again"
         raise
-    except OSError as error:
-        raise CheckoutError(f"its temporary worktree cannot be written: {error.strerror}") from error
     finally:
         combine.remove_temporary_worktrees(here, steps)
     for path in combined.changelogs:

@@ -136,7 +136,8 @@ def _pulling_branch(context: Context, known: dict[str, Branch], names: tuple[str
             return local
         if not selection.find(known, name, context.directory) and git.commit_id(here.root, f"refs/remotes/{name}"):
             raise UsageError(
-                f"{repo_paths.show(name)} is no local branch, nor the upstream of the current one. See: git branch -vv"
+                f"{repo_paths.show(name)} is no local branch, nor the upstream of the current one. "
+                f"To merge it: git merge {texts.shell_operand(name)}"
             )
     return None
 
