@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -48,7 +49,7 @@ def mentions(tree: ast.Module, names: set[str], rows: Sequence[int]) -> list[Men
         if isinstance(node, ast.Global | ast.Nonlocal):
             for name in node.names:
                 declared[name, nesting.scopes] = node
-        for mention in _mentions_at(node, is_local=nesting.is_local):
+        for mention in (*_mentions_at(node, is_local=nesting.is_local), *_quoted_uses(node)):
             if mention.name.partition("=")[0] in names:
                 found.append(mention._replace(scopes=nesting.scopes))
         if not isinstance(node, ast.Name | ast.arg):
@@ -114,11 +115,14 @@ def _mentions_at(node: ast.AST, *, is_local: bool) -> Iterator[Mention]:
     match node:
         case ast.Name(id=name, ctx=ast.Load() | ast.Del()) | ast.AugAssign(target=ast.Name(id=name)):
             yield Mention(name, Role.USES, row)
-        case ast.Name(id=name) | ast.ClassDef(name=name):
+        case ast.ClassDef(name=name):
+            yield from _definition(name, row, is_local=is_local)
+            yield from _constructor_parameters(node)
+        case ast.Name(id=name):
             yield from _definition(name, row, is_local=is_local)
         case ast.FunctionDef() | ast.AsyncFunctionDef():
             yield from _definition(node.name, row, is_local=is_local)
-            yield from _keyword_parameters(node)
+            yield from _keyword_parameters(node, node.name)
         case ast.arg(arg=name) | ast.ExceptHandler(name=str(name)) | ast.MatchAs(name=str(name)):
             yield Mention(name, Role.BINDS, row)
         case ast.Attribute(attr=name, ctx=context):
@@ -143,11 +147,45 @@ def _member(node: ast.Attribute, name: str, *, is_read: bool) -> Iterator[Mentio
         yield Mention(name, Role.IMPORTS, row, node.value.id)
 
 
-def _keyword_parameters(function: _Function) -> Iterator[Mention]:
+def _quoted_uses(node: ast.AST) -> Iterator[Mention]:
+    """Find the names in the strings of an annotation, or of ``__all__``."""
+    match node:
+        case ast.Assign(targets=[ast.Name(id="__all__")]) | ast.AugAssign(target=ast.Name(id="__all__")):
+            yield from _names_in_strings(node.value)
+        case ast.arg() | ast.AnnAssign() if node.annotation:
+            yield from _names_in_strings(node.annotation)
+        case ast.FunctionDef() | ast.AsyncFunctionDef() if node.returns:
+            yield from _names_in_strings(node.returns)
+
+
+def _names_in_strings(node: ast.AST) -> Iterator[Mention]:
+    match node:
+        case ast.Constant(value=str(text)):
+            for name in re.findall(r"""(?<![\w.'"])\w+""", text):
+                yield Mention(name, Role.USES, node.lineno - 1)
+        case ast.Subscript(value=ast.Name(id=generic) | ast.Attribute(attr=generic)):
+            if generic not in ("Literal", "Annotated"):  # their strings are values
+                yield from _names_in_strings(node.slice)
+        case ast.List() | ast.Tuple():
+            for element in node.elts:
+                yield from _names_in_strings(element)
+
+
+def _constructor_parameters(definition: ast.ClassDef) -> Iterator[Mention]:
+    """A class is called with the parameters of its ``__init__``, or with its fields, as a dataclass is."""
+    for statement in definition.body:
+        match statement:
+            case ast.FunctionDef(name="__init__"):
+                yield from _keyword_parameters(statement, definition.name)
+            case ast.AnnAssign(target=ast.Name(id=field)):
+                yield Mention(f"{field}= of {definition.name}", Role.OFFERS, statement.lineno - 1)
+
+
+def _keyword_parameters(function: _Function, called: str) -> Iterator[Mention]:
     """A parameter is a name of its function alone: many functions have a ``timeout``."""
     for parameter in (*function.args.args, *function.args.kwonlyargs):
         if function.args.kwarg is None:
-            yield Mention(f"{parameter.arg}= of {function.name}", Role.OFFERS, parameter.lineno - 1)
+            yield Mention(f"{parameter.arg}= of {called}", Role.OFFERS, parameter.lineno - 1)
 
 
 def _imports(statement: ast.Import | ast.ImportFrom, row: int) -> Iterator[Mention]:

@@ -49,6 +49,8 @@ def mentions_at(node: Node, module_name: Callable[[str], str]) -> Iterator[Menti
             yield from _imported(node, node.parent, module_name(imported_from), imported_from)
         else:
             yield from (Mention(text, role, row) for role in _roles(node, node.parent))
+        if specifier := required(node.parent.child_by_field_name("object")):  # as in `require("./a").name`
+            yield Mention(text, Role.IMPORTS, row, module_name(specifier), specifier)
         if _is_exported(node, node.parent):
             yield Mention(text, Role.EXPORTS, row)
 
@@ -97,11 +99,17 @@ def is_import(node: Node) -> bool:
 def _defining_roles(node: Node, declaration: Node) -> list[Role]:
     if declaration.type == "mod_item" and declaration.child_by_field_name("body") is None:
         return [Role.BINDS, Role.LOADS]
-    if node.type in _MEMBERS:
+    if node.type in _MEMBERS or _is_in_impl(declaration):
         return [Role.OFFERS]
     if _is_local(node) or declaration.type == "import_spec":
         return [Role.BINDS]
     return [Role.BINDS, Role.OFFERS]
+
+
+def _is_in_impl(declaration: Node) -> bool:
+    """In Rust, a method needs its receiver or type. So ``fn fmt`` does not hide the module ``fmt``."""
+    owner = declaration.parent and declaration.parent.parent
+    return declaration.type.endswith("_item") and owner is not None and owner.type in ("impl_item", "trait_item")
 
 
 def _member_roles(node: Node, parent: Node) -> list[Role]:

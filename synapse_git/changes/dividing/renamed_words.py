@@ -7,18 +7,26 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from synapse_git.base import texts
-from synapse_git.changes.dividing.cuts import Cut, Tie
+from synapse_git.changes.dividing.cuts import Cut, Tie, Version
 from synapse_git.changes.work import separation
 from synapse_git.history.lines import line_touch_ups
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import Swap, names_in
 from synapse_git.history.lines.writers import Writers
 from synapse_git.languages import parsers
-from synapse_git.languages.source import Role
+from synapse_git.languages.source import Mention, Role
 
 _COMMENT = re.compile(rb"(^|\s)(#|//|--) .*|^\s*(/?\*|\"\"\").*")
+
+
+class _Rename(NamedTuple):
+    """``is_of_member``: it has renamed the definition of a method or a field."""
+
+    writers: Writers
+    is_of_member: bool
 
 
 def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
@@ -30,19 +38,50 @@ def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
             yield tie
 
 
-def _left_out_renames(cuts: Sequence[Cut]) -> dict[Swap, Writers]:
-    """The swaps that replace a word everywhere, in several places, by one that is new to these files."""
+def _left_out_renames(cuts: Sequence[Cut]) -> dict[Swap, _Rename]:
+    """The swaps that replace a word everywhere, in several places, by one that is new to these files.
+
+    The name of a member is new even if a local variable or a parameter has had it.
+    """
     pairs = [pair for cut in cuts for pair in _left_out_edits(cut)]
     repeated = line_touch_ups.repeated_swaps((old.text, new.text) for old, new in pairs)
     if not repeated:
         return {}
     before = names_in(b" ".join(cut.base.content for cut in cuts))
     now = names_in(b" ".join(cut.whole.content for cut in cuts))
+    written = names_in(b" ".join(cut.lines[index].text for cut in cuts for index in _new_lines(cut)))
     renames = {}
     for swap in sorted(repeated):
-        if swap.old not in now and swap.new not in before and not line_touch_ups.is_keyword_swap(swap):
-            renames[swap] = next(new.added_by for _, new in pairs if swap.new in new.text)
+        if swap.old in now or swap.new not in written or line_touch_ups.is_keyword_swap(swap):
+            continue
+        is_of_member = any(_member_definitions(cut.base, swap.old) for cut in cuts)
+        if swap.new not in before or (is_of_member and all(_is_only_local(cut.base, swap.new) for cut in cuts)):
+            writers = next(new.added_by for _, new in pairs if swap.new in new.text)
+            renames[swap] = _Rename(writers, is_of_member)
     return renames
+
+
+def _new_lines(cut: Cut) -> Iterator[int]:
+    for index in cut.result.indexes:
+        writers = cut.lines[index].added_by
+        if writers and cut.stays(writers):
+            yield index
+
+
+def _mentions(version: Version, word: bytes) -> list[Mention]:
+    return list(version.source.mentions([word.decode()])) if word in version.content else []
+
+
+def _is_only_local(version: Version, word: bytes) -> bool:
+    return not any(mention.role in (Role.OFFERS, Role.REACHES) for mention in _mentions(version, word))
+
+
+def _member_definitions(version: Version, word: bytes) -> set[int]:
+    """The indexes of the lines that define a method or a field of this name."""
+    mentions = [mention for mention in _mentions(version, word) if mention.name == word.decode()]
+    offered = {mention.row for mention in mentions if mention.role is Role.OFFERS}
+    at_top = {mention.row for mention in mentions if mention.role is Role.BINDS and not mention.scopes}
+    return {version.indexes[row] for row in offered - at_top}
 
 
 def _left_out_edits(cut: Cut) -> Iterator[tuple[Line, Line]]:
@@ -58,17 +97,26 @@ def _left_out_edits(cut: Cut) -> Iterator[tuple[Line, Line]]:
         yield from zip(old, new, strict=False)
 
 
-def _uses(cut: Cut, renames: dict[Swap, Writers]) -> Iterator[Tie]:
-    for index in cut.result.indexes:
+def _uses(cut: Cut, renames: dict[Swap, _Rename]) -> Iterator[Tie]:
+    for index in _new_lines(cut):
         line = cut.lines[index]
-        if not (line.added_by and cut.stays(line.added_by)):
-            continue
         words = names_in(_COMMENT.sub(b"", line.text))
-        for swap, renamers in renames.items():
-            if swap.new in words and (cut.lacks_parser or _is_key_or_member(cut, line, swap.new)):
+        for swap, rename in renames.items():
+            if swap.new in words and _follows_rename(cut, index, swap.new, rename):
                 old, new = texts.said(swap.old.decode()), texts.said(swap.new.decode())
                 detail = f"it uses {new}, which would still be called {old}"
-                yield Tie(cut.path, cut.line_number(index), "name", line.added_by, renamers, detail)
+                yield Tie(cut.path, cut.line_number(index), "name", line.added_by, rename.writers, detail)
+
+
+def _follows_rename(cut: Cut, index: int, word: bytes, rename: _Rename) -> bool:
+    """Does ``word`` in this line mean the renamed thing?"""
+    line = cut.lines[index]
+    if cut.lacks_parser or _is_key_or_member(cut, line, word):
+        return True
+    if re.match(rb"\s*(async )?def test", line.text):  # pytest finds a fixture by the name of a parameter
+        return not rename.is_of_member
+    # It overrides the member, or implements it.
+    return rename.is_of_member and index in _member_definitions(cut.result, word)
 
 
 def _is_key_or_member(cut: Cut, line: Line, word: bytes) -> bool:

@@ -101,3 +101,22 @@ def test_the_deletion_of_a_renamed_line_is_not_the_renamers(box):
     assert plan(repo, "ana").parts[0].blob.content == b"old = 1\nx = 2\n"
     assert commit(repo, "ben") == {"a.py": "new = 1\nx = 2\nprint(new)\n"}
     assert commit(repo, "ana") == {"a.py": "new = 1\nx = 2\n"}
+
+
+def test_a_new_name_waits_as_a_keyword_an_override_a_fixture_or_a_property(box):
+    # By file: HEAD and ana's line. `N` stands for a number that differs for each file.
+    cases = {
+        "init.py": ("class A:\n    def __init__(self, oldN): ...\ndef g(newN): ...", "A(newN=2)"),
+        "field.py": ("class B(Model):\n    oldN: int\ndef g(newN): ...", "B(newN=2)"),
+        "override.py": ("class C:\n    def oldN(self): ...\nC().oldN()", "class D(C):\n    def newN(self): ..."),
+        "fixture.py": ("@fixture\ndef oldN(): ...\ndef test_a(oldN): ...", "def test_b(newN): ..."),
+        "key.ts": ("interface O { oldN: 1 }\nlet f = (o: O, newN) => o.oldN;", "function g() { f({ newN: 1 }) }"),
+    }
+    head = {path: cases[path][0].replace("N", str(number)) + "\n\n" for number, path in enumerate(cases)}
+    repo = Recorded(box, head | {"utils.js": "exports.older = 1;\n"})
+    repo.run("ben", "perl -pi -e s/old/new/ *.*")
+    for number, (path, (_, line)) in enumerate(cases.items()):
+        box.write(path, repo.read(path) + line.replace("N", str(number)) + "\n")
+    box.write("user.js", "var newer = require('./utils').newer;\n")
+    repo.record("ana")
+    assert {tie.path for tie in plan(repo, "ana").ties} == {*cases, "user.js"}
