@@ -173,7 +173,7 @@ class _Family:
     def _lost_binding(self, cut: Cut, use: Mention) -> _Lost | None:
         bindings = self._bindings(cut.result, use)
         lost = self._lost_variable(cut, use, bindings)
-        if bindings or not (self._is_package_scoped or _STAR_IMPORT.search(cut.result.content)):
+        if bindings or not (self._is_package_scoped or _has_wildcard(cut)):
             return lost
         if lost and not self._is_offered(use.name):
             return lost
@@ -337,6 +337,10 @@ def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Tie:
     what = "module" if lost.at is None else "definition"
     detail = f"it uses {texts.said(name)}, whose {what}{where} would be missing"
     return Tie(cut.path, cut.line_number(index), "name", kept or definers[0], left_out | definers[1], detail)
+
+
+def _has_wildcard(cut: Cut) -> bool:
+    return any(_STAR_IMPORT.search(version.content) for version in (cut.result, cut.whole))
 
 
 def _brought_lines(cut: Cut) -> Iterator[int]:

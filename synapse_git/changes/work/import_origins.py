@@ -102,6 +102,8 @@ def _supplies(file: OtherFile, family: str, entry: Imported, staying: Strip) -> 
     if family == "JavaScript":  # it also imports data and pictures
         spellings = {parsers.module_name(file.path), posixpath.basename(file.path)}
         is_named = "/" in module and parsers.module_name(module) in spellings
+    elif family == "Java" and entry.alias == b"*" and not entry.kind:
+        is_named = posixpath.dirname(file.path).endswith("/".join(names))
     else:  # a package of Go may have further files
         parts = {*module.split("."), *names}
         is_named = family != "Go" and parsers.family(file.path) == family and parsers.module_name(file.path) in parts

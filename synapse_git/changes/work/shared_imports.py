@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.work import import_origins, separation
+from synapse_git.changes.work import implied_imports, import_origins, unbound_names
 from synapse_git.changes.work.other_files import OtherFiles
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import import_owners, import_statements, line_owners
@@ -19,7 +19,9 @@ from synapse_git.history.lines.line_matching import indentation
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, YOU, Writers
 from synapse_git.languages import parsers
-from synapse_git.languages.source import Mention, Role
+
+# Several imports of a file can have these aliases.
+_NAMELESS = frozenset({b"*", b"_"})
 
 
 class Shared(NamedTuple):
@@ -116,20 +118,20 @@ class _Division:
         """Find the left-out entries that the staying lines use, and that may go along."""
         result = [line for line in lines if not (self._is_left_out(line) or self._staying(line.removed_by))]
         own_text = b" ".join(line.text for line in result if line.added_by)
-        offers = self._offers(words(own_text))
-        if not offers or not parsers.family(self._path):
+        if not parsers.family(self._path):
             return {}
-        content = separation.join([line.text for line in result])
-        unbound = _unbound_rows(self._path, content, offers)
+        offers = self._offers()
+        retracted = {entry.alias for changed in self._statements for entry in changed.retracted}
+        unbound = unbound_names.uses(self._path, result, offers.keys() & (words(own_text) | retracted) - _NAMELESS)
         needed = defaultdict[Hashable, dict[Imported, Writers]](dict)
         for alias, candidates in offers.items():
             # `import os.path` is needed where it is spelled, even if something else binds `os`.
             spelled = [offer for offer in candidates if _is_submodule(offer[1]) and offer[1].path in own_text]
-            for changed, entry in spelled or candidates[:1]:
+            for changed, entry in candidates if alias in _NAMELESS else spelled or candidates[:1]:
                 if spelled:
                     uses = [line for line in result if entry.path in line.text]
                 else:
-                    uses = [result[row] for row in unbound[alias] if row < len(result)]
+                    uses = unbound.get(alias) or self._implied_uses(entry, result)
                 users = next((self._staying(line.added_by) for line in uses if line.added_by), NOBODY)
                 if uses and entry in changed.retracted:  # a line of HEAD may need it too, after a move
                     users = changed.retracted[entry].added_by
@@ -137,8 +139,18 @@ class _Division:
                     needed[changed.key][entry] = users
         return needed
 
-    def _offers(self, used: set[bytes]) -> dict[bytes, list[tuple[ChangedImport, Imported]]]:
-        """By alias, the entries of left-out agents that are among the ``used`` words. The outermost comes first.
+    def _implied_uses(self, entry: Imported, result: Sequence[Line]) -> list[Line]:
+        """Find the lines that need ``entry`` without naming it, unless another statement imports it already."""
+        uses = implied_imports.users(self._path, entry, result, self._lines)
+        for statement in import_statements.read([line.text for line in result]) if uses else ():
+            if entry in statement.entries:
+                return []
+            if entry.alias not in _NAMELESS and any(other.alias == entry.alias for other in statement.entries):
+                return []
+        return uses
+
+    def _offers(self) -> dict[bytes, list[tuple[ChangedImport, Imported]]]:
+        """By alias, the new entries of left-out agents. The outermost comes first.
 
         The staying writers' own entries count too, if an agent that is left out has removed them.
         """
@@ -149,7 +161,7 @@ class _Division:
                     offers[entry.alias].append((changed, entry))
             for entry in _added(changed):
                 writers = changed.changes[entry]
-                is_offered = entry.alias in used and _are_agents(writers) and not self._staying(writers)
+                is_offered = _are_agents(writers) and not self._staying(writers)
                 if is_offered and not self._has_left_out_condition(changed):
                     offers[entry.alias].append((changed, entry))
         return offers
@@ -188,20 +200,6 @@ def _are_agents(writers: Writers) -> bool:
 
 def _is_submodule(entry: Imported) -> bool:
     return entry.path.startswith(entry.alias + b".") and b" " not in entry.path
-
-
-def _unbound_rows(path: str, content: bytes, aliases: Collection[bytes]) -> dict[bytes, list[int]]:
-    """The rows in which each of these names is used without a definition in the file."""
-    by_name: dict[str, list[Mention]] = {alias.decode(errors="replace"): [] for alias in aliases}
-    for mention in parsers.mentions(path, content, by_name):
-        by_name.get(mention.name, []).append(mention)
-    # In Java, the call of a statically imported method looks like that of a member.
-    roles = (Role.USES, Role.REACHES) if parsers.family(path) == "Java" else (Role.USES,)
-    rows = {}
-    for alias in aliases:
-        mentions = by_name[alias.decode(errors="replace")]
-        rows[alias] = sorted(use.row for use in mentions if use.role in roles and not use.bindings(mentions))
-    return rows
 
 
 def _with_blank_lines(lines: Sequence[Line], staying: Strip) -> Sequence[Line]:

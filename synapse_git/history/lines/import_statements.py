@@ -20,8 +20,8 @@ _IN_PARENTHESES = rb"\((?:%b|\"[^\"\n]*\"|[\w\s,.\x80-\xff])*+\)" % _COMMENT
 _IN_BRACES = rb"\{(?:%b|[\w$\s,:\x80-\xff])*+\}" % _COMMENT
 _PATH = rb"""['"](?P<module>[^'"\n]+)['"]"""
 _FORMS = {
-    "from": rb"from +(?P<module>[\w.]+) +import *(?P<names>%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES,
-    "java": rb"import +(?P<kind>static +)?(?P<names>[\w$.]+)(?=;)",
+    "from": rb"from +(?P<module>[\w.]+) +import *(?P<names>\*|%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES,
+    "java": rb"import +(?P<kind>static +)?(?P<names>[\w$.*]+)(?=;)",
     "python": rb"import +(?P<names>[\w.]+(?: +as +\w+)?(?: *, *[\w.]+(?: +as +\w+)?)*)",
     "es": rb"import *(?P<kind>type +)?(?P<names>[\w$*, ]*(?:%b)?)\s*from *%b(?: with \{.*\})?" % (_IN_BRACES, _PATH),
     "require": rb"\w+ +(?P<names>[\w$]+|%b) *=\s*require\(%b\)(?P<kind>\.[\w$.]+)?" % (_IN_BRACES, _PATH),
@@ -32,7 +32,7 @@ _PIECE = rb'(?:"[^"\n]*"|[\w$.:*\x80-\xff]+)'
 _TOKEN = rb"%b|(?P<group>[\w:]*\{)|\}|(?P<name>%b(?: +%b)*)" % (_COMMENT, _PIECE, _PIECE)
 _WORD = rb"[\w$\x80-\xff]+"
 # By convention, the name of a Go package lacks these endings of its path.
-_GO_ENDING = rb'([./]v\d+|[-.]go)"$'
+_GO_ENDING = rb'(\.v\d+|/v(?!1")\d+|[-.]go)"$'
 
 
 class Imported(NamedTuple):

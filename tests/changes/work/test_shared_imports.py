@@ -2,6 +2,7 @@
 
 import ast
 import random
+import re
 
 import pytest
 
@@ -41,6 +42,33 @@ NEEDED = {
         'package a|import (|\t"fmt"|\t"os"|)|var x = 1|var y fmt.State',
     ),
 }
+# Bob's lines need these imports of ana's, although they have no plain use of the name.
+IMPLIED = {
+    "future.py": "A+from __future__ import annotations|x = 1|B+def f(a: Later): ...",
+    "star.py": "A+from math import *|x = 1|B+print(ceil(x))",
+    "quoted.py": 'A+from m import Money|x = 1|B+def f(a: list["Money"]): ...',
+    "public.py": 'A+from m import thing|x = 1|B+__all__ = ["thing"]',
+    "Star.java": "A+import java.util.*;|class Star {|B+  Map y;|}",
+    "element.jsx": "A+import React from 'react';|x;|B+f(<b />);",
+    "star.rs": "A+use m::*;|fn x() {}|B+fn y(a: Thing) {}",
+    "trait.rs": "A+use std::io::Write;|fn x() {}|B+fn y() { out.write_all(b); }",
+    "method.rs": "A+use std::fmt;|fn x() {}|B+impl Show for S { fn fmt(&self) -> fmt::Result {} }",
+    "variable.rs": "A+use std::env;|fn x() {}|B+fn y() { let env = env::vars(); }",
+    "variable.go": 'package a|A+import "net/url"|var x = 1|B+func f() { url, _ := url.Parse(s) }',
+    "embed.go": 'package a|A+import _ "embed"|var x = 1|B+//go:embed a|B+var y string',
+    "version.go": 'package a|A+import "a.b/core/v1"|var x = 1|B+var y v1.Pod',
+}
+UNNEEDED = {
+    "no_future.py": "A+from __future__ import annotations|x = 1|B+def f(a): return a",
+    "no_star.py": "A+from math import *|x = 1|B+def f(a): print(a.real)",
+    "literal.py": 'A+import json|x = 1|B+y: Literal["json"] = "json"',
+    "no_trait.rs": "A+use std::io::Write;|fn x() {}|B+fn y() { a.len(); }",
+    "parameter.go": 'package a|A+import "os/user"|var x = 1|B+func f(user U) { user.Save() }',
+}
+for path, marked in IMPLIED.items():
+    NEEDED[path] = (marked, re.sub(r"[AB]\+", "", marked))
+for path, marked in UNNEEDED.items():
+    NEEDED[path] = (marked, re.sub(r"A\+.*?\||B\+", "", marked))
 # By file: HEAD, the file after ana, after bob, and with bob's name alone.
 EXTENDED = {
     "a.py": ("from m import b", "from m import b, c", "from m import a, b, c", "from m import a, b"),
@@ -109,6 +137,7 @@ def test_an_import_of_something_uncommitted_does_not_go_along(box):
     origins = {
         "rates.py": "A+VAT = 1",
         "tools.py": "x = 1|A+def cut(): ...",
+        "tax/Rate.java": "A+package tax;|A+class Rate {}",
         "data.json": "A+{}",
         "requirements.txt": "flask|A+Pillow",
         "package.json": '{"dependencies": {|A+"@a/b": "1",|"c": "1"}}',
@@ -117,6 +146,7 @@ def test_an_import_of_something_uncommitted_does_not_go_along(box):
     }
     tied = {
         "module.py": "A+from . import rates|x = 1|B+rates.f()",
+        "star.py": "A+from rates import *|x = 1|B+print(VAT)",
         "export.py": "A+from .tools import cut|x = 1|B+cut()",
         "package.py": "A+from PIL import Image|x = 1|B+Image()",
         "fallback.py": "A+try:|A+    import re|A+except ImportError:|A+    re = None|x = 1|B+re.I",
@@ -129,7 +159,8 @@ def test_an_import_of_something_uncommitted_does_not_go_along(box):
         "old.py": "A+import flask, re|A+from .tools import x|y = 1|B+flask.f(re, x)",
         "old.js": "A+import c from 'c';|x;|B+c();",
     }
-    planned = plan(written(box, origins | tied | free), "bob")
+    without = {"Cart.java": "A+import tax.*;|class Cart {|B+  Item item;|}"}
+    planned = plan(written(box, origins | tied | free | without), "bob")
     assert {tie.path for tie in planned.ties} == tied.keys()
     assert {part.file.path for part in planned.parts if b"import" in part.blob.content} == free.keys()
 
@@ -204,3 +235,16 @@ def test_an_import_that_another_has_corrected_is_not_committed_as_it_was(box):
     repo.write("ana", "a.py", text("from wrong import a|x = 1|a()"))
     repo.edit("bob", "a.py", "wrong", "right")
     assert [tie.reason for tie in plan(repo, "ana").ties] == ["outdated"]
+
+
+def test_a_commit_waits_if_its_imports_would_not_fit_its_code(box):
+    tied = {
+        "class.py": "A-import datetime|A+from datetime import datetime|x = 1|B+datetime.today()",
+        "value.ts": "A-import type { K } from 'k';|A+import { K } from 'k';|x;|B+new K();",
+        "unused.go": 'package a|import "fmt"|A+var a fmt.State|var x = 1|B-var b fmt.State',
+    }
+    free = {"type.ts": "A-import type { K } from 'k';|A+import { K } from 'k';|x;|B+let k: K;"}
+    repo = written(box, tied | free)
+    assert {tie.path for tie in plan(repo, "bob").ties} == tied.keys()
+    for writer in ("ana", "bob"):
+        repo.synapse("commit", "-m", "x", "--of", writer)

@@ -1,0 +1,77 @@
+"""Find imports that the result has, but that do not fit its code without the left-out changes. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from synapse_git.base import texts
+from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.history.lines import import_statements
+from synapse_git.history.lines.import_statements import Imported
+from synapse_git.languages import parsers
+from synapse_git.languages.source import Role
+
+
+def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
+    """Find the unused imports of Go, and the uses of a name that is now imported as something else."""
+    for cut in cuts:
+        if not cut.is_divided or cut.is_earlier:
+            continue
+        match parsers.language(cut.path):
+            case "Go":
+                yield from _unused(cut)
+            case "Python" | "TypeScript" | "TSX":
+                yield from _redefined(cut)
+
+
+def _unused(cut: Cut) -> Iterator[Tie]:
+    for alias, (_, index) in _imports(cut.result).items():
+        uses = _uses(cut.whole, alias)
+        if uses and alias != "_" and not _uses(cut.result, alias):
+            kept, left_out = cut.sides([index, *uses, *_uses(cut.base, alias)])
+            detail = f"the import of {texts.said(alias)} would be unused, which Go does not compile"
+            if kept:
+                yield Tie(cut.path, cut.line_number(index), "name", kept, left_out, detail)
+
+
+def _redefined(cut: Cut) -> Iterator[Tie]:
+    present = _imports(cut.whole)
+    for alias, (old, _) in _imports(cut.result).items():
+        if alias not in present:
+            continue
+        new, import_index = present[alias]
+        # As from `import datetime` to `from datetime import datetime`.
+        is_other_object = {old.module, new.module} == {b"", old.path}
+        has_become_value = _is_type_only(old) and not _is_type_only(new)
+        if not is_other_object and not has_become_value:
+            continue
+        for index in _uses(cut.result, alias):
+            line = cut.lines[index]
+            if line.added_by and not line.removed_by and (is_other_object or _uses_value(line.text, old.alias)):
+                detail = f"it uses {texts.said(alias)}, whose changed import would be missing"
+                yield Tie(cut.path, cut.line_number(index), "name", *cut.sides([index, import_index]), detail)
+                break
+
+
+def _imports(version: Version) -> dict[str, tuple[Imported, int]]:
+    """By alias, its first import and the index of that line."""
+    found: dict[str, tuple[Imported, int]] = {}
+    for statement in import_statements.read([version.content]):
+        for entry in statement.entries:
+            found.setdefault(entry.alias.decode(errors="replace"), (entry, version.indexes[statement.row_of(entry)]))
+    return found
+
+
+def _uses(version: Version, name: str) -> list[int]:
+    """The indexes of the lines that use ``name``."""
+    return sorted(version.indexes[use.row] for use in version.source.mentions([name]) if use.role is Role.USES)
+
+
+def _is_type_only(entry: Imported) -> bool:
+    return entry.kind == b"type" or entry.path.startswith(b"{type ")
+
+
+def _uses_value(text: bytes, alias: bytes) -> bool:
+    name = re.escape(alias)
+    return bool(re.search(rb"\b%b[.(]|\b(new|instanceof|class \w+ extends) %b\b" % (name, name), text))
