@@ -193,3 +193,14 @@ def test_tidy_keeps_a_worktree_only_for_the_turn_in_which_a_session_visits_it(pr
     agent.event("UserPromptSubmit", prompt="something else")
     project.sh("synapse-git tidy")
     assert not visited.exists()
+
+
+def test_a_patch_that_adds_a_stale_copy_over_the_file_is_reported(project, agent):
+    project.sh("synapse-git agents install codex --user")
+    stale = (project.root / "n").read_text()
+    project.land("one")
+    added = "".join(f"+{line}\n" for line in stale.splitlines())
+    patch = f"*** Begin Patch\n*** Add File: n\n{added}*** End Patch\n"
+    codex = SimulatedAgent.started(project.box, project.root, program="codex")
+    written = codex.call("apply_patch", {"command": patch}, lambda: (project.root / "n").write_text(stale))
+    assert "Your write took out the lines that had landed in n" in written.told

@@ -15,9 +15,9 @@ from synapse_hub.guard.dialects.agent_event import (
     AgentEvent,
     Dialect,
     Moment,
-    patched,
     table,
     text,
+    with_patch,
     with_unknown_tool,
 )
 from synapse_hub.guard.dialects.claude import Claude
@@ -70,7 +70,7 @@ class Copilot(Dialect):
         tool = text(payload, "toolName", "tool_name").lower()
         given = payload.get("toolArgs") or payload.get("tool_input")
         if isinstance(given, str) and PATCH in given:
-            return found._replace(edits=patched(given), exact=True)
+            return with_patch(found, given)
         known = tool in ("apply_patch", *_SEVERAL, *self.edits, *self.shells)
         if known:
             return self.with_tool(found, tool, table(payload, "toolArgs", "tool_input"))
@@ -82,7 +82,7 @@ class Copilot(Dialect):
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         if tool == "apply_patch":
-            return found._replace(edits=patched(text(given, "input", "patch")), exact=True)
+            return with_patch(found, text(given, "input", "patch"))
         if tool in _SEVERAL:
             parts = given.get(_SEVERAL[tool]) or ()
             paths = (

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from synapse_git.agents.programs.opencode import PROGRAM
-from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, patched, text
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, text, with_patch
 
 
 class OpenCode(Dialect):
@@ -35,7 +35,7 @@ class OpenCode(Dialect):
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
         if tool in ("patch", "apply_patch"):
-            return found._replace(edits=patched(text(given, "patchText", "patch")), exact=True)
+            return with_patch(found, text(given, "patchText", "patch"))
         return super().with_tool(found, tool, given)
 
     def deny(self, reason: str) -> dict[str, Any]:
