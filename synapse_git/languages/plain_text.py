@@ -40,7 +40,7 @@ class PlainText:
         return [range(self.content.count(b"\n") + 1)]
 
     def anchor(self, row: int) -> Anchor | None:
-        return self._anchors.get(row)
+        return self._outline.anchor(row)
 
     def mentions(self, names: Collection[str]) -> Iterable[Mention]:  # noqa: ARG002 - it has no names
         return ()
@@ -56,14 +56,11 @@ class PlainText:
         return [_STRING_OR_COMMENT.sub(_placeholder, line) for line in self.content.split(b"\n")]
 
     @cached_property
-    def _anchors(self) -> dict[int, Anchor]:
+    def _outline(self) -> _Outline:
         lines = self.content.split(b"\n") if self._is_prose else self.code_lines()
         if self._extension in _YAML:  # a list may be as deep as its key
             lines = [b" " + line if line.lstrip().startswith(b"- ") else line for line in lines]
-        outline = _Outline(lines, is_prose=self._is_prose)
-        for row in range(len(lines)):
-            outline.read(row)
-        return outline.anchors
+        return _Outline(lines, is_prose=self._is_prose)
 
 
 def _placeholder(match: re.Match[bytes]) -> bytes:
@@ -81,6 +78,7 @@ class _Outline:
     def __init__(self, lines: Sequence[bytes], *, is_prose: bool) -> None:
         self.anchors: dict[int, Anchor] = {}
         self._lines = lines
+        self._next_row = 0
         self._is_prose = is_prose
         self._headings: list[tuple[int, int]] = []  # the level and the row of each
         self._underlines: list[bytes] = []  # their characters, the highest level first
@@ -90,7 +88,14 @@ class _Outline:
         self._previous = b""
         self._fence: int | None = None  # the row that has opened a code block of Markdown
 
-    def read(self, row: int) -> None:
+    def anchor(self, row: int) -> Anchor | None:
+        """Read only as far as ``row`` needs. The anchor of a decorator is below it."""
+        while self._next_row < len(self._lines) and (self._next_row <= row or self._decorators):
+            self._read(self._next_row)
+            self._next_row += 1
+        return self.anchors.get(row)
+
+    def _read(self, row: int) -> None:
         text = self._lines[row].strip()
         if not text:
             self._decorators.clear()
