@@ -136,7 +136,8 @@ class LocalMain:
         branch, main = candidate.branch, candidate.main
         headline = f"{branch.shown} has landed on {main.shown}"
         names = texts.few([*map(repo_paths.show, candidate.changes)], 10) or "no file"
-        text = f"{headline}\nThat changed {names} in {repo_paths.show(main.root)}."
+        lander = texts.said(self._invocation.caller.agent)
+        text = f"{headline}\n{lander} landed it. That changed {names} in {repo_paths.show(main.root)}."
         if edited:
             merged = texts.few([*map(repo_paths.show, edited)], 30)
             text += f" All uncommitted lines are kept. Read {merged} again before you write there."

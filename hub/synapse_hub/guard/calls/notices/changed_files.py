@@ -87,12 +87,15 @@ def _describe(recorder: Recorder, path: str, changes: Sequence[Entry]) -> str:
     earlier = recorder.store.blobs.get(before.blob) if before and before.blob else None
     ranges = list(_ranges(owned.lines or (), writers, earlier or b""))
     who = " and ".join(sorted({" or ".join(writer.agents) or "the user" for writer in writers}))
+    is_committed = state.base != changes[0].at_head
     if not ranges and owned.whole.isdisjoint(writers):
-        is_committed = state.base != changes[0].at_head
         return f"{texts.said(who)} changed {repo_paths.show(path)} (committed by now)" if is_committed else ""
     spans = [f"{first}-{last}" if last > first else str(first) for first, last in ranges]
     is_one_line = len(ranges) == 1 and ranges[0][0] == ranges[0][1]
-    where = f" ({'line' if is_one_line else 'lines'} {texts.few(spans)})" if spans else ""
+    lines = f"{'line' if is_one_line else 'lines'} {texts.few(spans)}"
+    if is_committed:
+        lines += ", and what is committed by now"
+    where = f" ({lines})" if spans else ""
     return f"{texts.said(who)} changed {repo_paths.show(path)}{where}"
 
 

@@ -30,7 +30,7 @@ def test_agents_hear_once_of_each_other_and_of_the_commands_for_their_own_lines(
     told = second.write("menu.py", "draw the menu\n").told
     assert told.startswith("Your edit was made.\nsynapse-git: Others work in this checkout")
     assert 'claude-1 (its task: "Repair the login") has uncommitted changes in login.py\n' in told
-    assert "synapse-git alone -- COMMAND" in told
+    assert "synapse-git alone -- TESTS" in told
     assert COMMIT in told
     assert len(f"{second.introductions[0]} {told}".split()) < 180
 

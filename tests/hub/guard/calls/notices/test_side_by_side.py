@@ -33,6 +33,24 @@ def test_a_push_warns_only_of_anothers_commit_and_is_no_refusal(box, agents):
     assert "warned about a push" in said and "began a push" in said and "refused" not in said
 
 
+def test_a_push_of_a_third_agents_commit_does_not_warn_of_uncommitted_lines(box, agents):
+    ana, ben = agents
+    cleo = SimulatedAgent.started(box)
+    ana.edit("text", "line 10\n", "ten\n")
+    cleo.edit("text", "line 30\n", "thirty\n")
+    cleo.run("synapse-git commit -m thirty")
+    assert "warning" not in ben.run("git push -q").text
+
+
+def test_a_notice_says_that_its_line_numbers_lack_committed_changes(box, agents):
+    ana, ben = agents
+    ana.edit("text", "line 10\n", "ten\n")
+    ben.edit("text", "line 20\n", "twenty\n")
+    ben.run("synapse-git commit -m twenty")
+    ben.edit("text", "line 30\n", "thirty\n")
+    assert "changed text (line 30, and what is committed by now)" in ana.heard_by_next_call()
+
+
 def test_an_approved_deletion_names_its_commits_once_and_is_logged_after_the_approval(box, agents):
     ana, ben = agents
     ana.run("git switch -qc fee && echo fee >>text && git commit -qam 'Add a fee' && git push -q origin fee")
