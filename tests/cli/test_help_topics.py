@@ -67,10 +67,20 @@ def test_each_link_becomes_a_command_that_works():
         ("turn off for one repository", "how-to/install leave-a-repository-out"),
         ("hub unreachable", "troubleshooting the-hub"),
         ("stop agents merging", "how-to/land when-an-agent-may-land"),
+        ("commit anyway", "troubleshooting override-a-refusal"),
+        ("too many approval prompts", "reference/consent get-fewer-approval-prompts"),
+        ("history too big", "how-to/recover disk-space"),
     ],
 )
 def test_a_search_in_the_readers_own_words_lists_the_answer_near_the_top(typed, question, topic):
     assert topic in re.findall(r"`synapse-git help (.*)`", typed(f"help {question}")[1])[:3]
+
+
+@pytest.mark.parametrize("question", ["teams without a server", "tailscale wireguard nonsense"])
+def test_a_weak_match_is_listed_and_not_shown_as_the_answer(typed, question):
+    status, text = typed(f"help {question}")
+    assert status == 0
+    assert text.startswith("These sections fit best:")
 
 
 def test_the_tutorials_are_listed_first(typed):
@@ -97,7 +107,12 @@ def test_each_page_section_and_term_of_the_first_installed_manual_is_still_found
     for page, heading in [*titles.items(), *released("^##+ ", "*.md", ":!decisions")]:
         for name in (page, os.path.basename(page)):
             assert topics.locate([name]), name
-            assert topics.locate([name, heading]), (name, heading)
+        subject = topics.locate([page, heading])
+        assert subject, (page, heading)
+        short_form = [os.path.basename(page), heading]
+        if not topics.locate(short_form):
+            found = topics.search(short_form)
+            assert f"help {subject.topic}`" in found or f"# {subject.heading}\n" in found, short_form
     for _, row in released(r"^\| ", "reference/glossary.md")[1:]:
         term = row.partition(" |")[0]
         assert term in catalog.ALL or topics.find(term.split()) or topics.search(term.split()).startswith("#"), term

@@ -17,30 +17,11 @@ _HEADING_WEIGHT = 3
 _LONG_SECTION_WORDS = 300
 # Their many short sections would crowd out the guides, so a search lists them last.
 _LOOK_UP_PAGES = ("reference/cli", "reference/routes", "reference/events", "reference/json")
-_FILLER_WORDS = frozenset(
-    {
-        "a",
-        "an",
-        "the",
-        "how",
-        "do",
-        "i",
-        "to",
-        "my",
-        "is",
-        "can",
-        "what",
-        "of",
-        "in",
-        "for",
-        "it",
-        "this",
-        "does",
-        "are",
-        "same",
-    }
+_FILLER_WORD = re.compile(
+    r"an?|the|this|it|i|me|my|same|much|how|what|why|do|does|is|are|can|should|to|of|in|for|from|with|use|and|s|t"
 )
 _ENDING = re.compile(r"(?<=\w{3})(ing|ed|es|(?<!s)s|e)$")
+_DOUBLED_LAST_LETTER = re.compile(r"(?<=\w{2})([a-z])\1$")
 
 
 def find(words: Sequence[str]) -> str:
@@ -77,7 +58,8 @@ def locate(words: Sequence[str]) -> Section | None:
     for section in _user_sections():
         if manual.anchor(section.heading) == wanted and section.page not in _LOOK_UP_PAGES:
             return section
-    if called[-1] in topic_aliases.PAGES:
+    # A page's short name may be just the first word of a question, as in "history too big".
+    if "/" in first and called[-1] in topic_aliases.PAGES:
         return _replacement(called[-1])
     return None
 
@@ -87,11 +69,15 @@ def search(words: Sequence[str]) -> str:
 
     If one section clearly fits, it is shown. The other matches are listed, the best first.
     """
-    wanted = set(_stems(" ".join(words)))
-    matches = _ranked_matches(wanted)
+    phrase = " ".join(words)
+    matches = _ranked_matches(set(_stems(phrase)))
+    best = _clear_match(matches, phrase)
+    if page := _successor_of_removed_page(words[0]):  # the other words may be one of its former headings
+        matches = matches[: _MAX_RESULTS - 1]
+        if page not in matches:
+            matches.append(page)
     if not matches:
         return ""
-    best = _clear_match(matches, wanted)
     if best is None:
         return _listing("These sections fit best:", matches)
     others = [section for section in matches if section.own_text not in best.text]
@@ -101,15 +87,22 @@ def search(words: Sequence[str]) -> str:
 
 
 def _ranked_matches(wanted: set[str]) -> list[Section]:
-    """List the sections that have more than half of the words, the best first."""
+    """List the sections that have more than half of the words, the best first.
+
+    If the manual has all the words, but no section has that many, fewer are enough.
+    """
     counts = {section: _word_counts(section) for section in _user_sections()}
     sections_with = Counter[str]()
     for count in counts.values():
         sections_with.update(wanted & count.keys())
+    needed = len(wanted) // 2 + 1
+    if wanted and sections_with.keys() == wanted:
+        most_found = max(len(wanted & count.keys()) for count in counts.values())
+        needed = min(needed, most_found)
     ranks = {}
     for section, count in counts.items():
         found = wanted & count.keys()
-        if len(found) <= len(wanted) / 2:
+        if len(found) < needed:
             continue
         damping = 1 + count.total() / _LONG_SECTION_WORDS
         score = 0.0
@@ -126,12 +119,18 @@ def _word_counts(section: Section) -> Counter[str]:
     return Counter(_stems(manual.without_links(section.own_text)) + _stems(section.heading) * _HEADING_WEIGHT)
 
 
-def _clear_match(matches: Sequence[Section], wanted: set[str]) -> Section | None:
-    """Choose the only match, the only heading that is just these words, or the only heading that has them all."""
+def _clear_match(matches: Sequence[Section], phrase: str) -> Section | None:
+    """Choose the section to show as the answer, or None if all matches are too weak for that.
+
+    A sole match must have the exact phrase. Otherwise one heading must be just these words, or have them all.
+    """
+    if len(matches) == 1 and phrase.lower() in matches[0].own_text.lower():
+        return matches[0]
+    wanted = set(_stems(phrase))
     guides = [section for section in matches if section.page not in _LOOK_UP_PAGES]
     exact = [section for section in guides if set(_stems(section.heading)) == wanted]
     containing = [section for section in guides if wanted.issubset(_stems(section.heading))]
-    for candidates in (matches, exact, containing):
+    for candidates in (exact, containing):
         if len(candidates) == 1:
             return candidates[0]
     return None
@@ -145,7 +144,13 @@ def _listing(title: str, matches: Sequence[Section]) -> str:
 
 def _stems(text: str) -> list[str]:
     """List the words without their endings, so that "upgrading" finds "Upgrade"."""
-    return [_ENDING.sub("", word) for word in re.findall(r"[a-z0-9]+", text.lower()) if word not in _FILLER_WORDS]
+    return [_stem(word) for word in re.findall(r"[a-z0-9]+", text.lower()) if not _FILLER_WORD.fullmatch(word)]
+
+
+@cache
+def _stem(word: str) -> str:
+    """Remove the ending, and the letter that is doubled before it, as in "running"."""
+    return _DOUBLED_LAST_LETTER.sub(r"\1", _ENDING.sub("", word))
 
 
 def _user_sections() -> Iterator[Section]:
@@ -158,6 +163,13 @@ def _pages_called(name: str) -> list[str]:
     wanted = name.lower().removeprefix("docs/").removesuffix(".md")
     names = (*manual.pages(), *topic_aliases.PAGES)
     return [page for page in names if wanted in (page.lower(), posixpath.basename(page).lower())]
+
+
+def _successor_of_removed_page(name: str) -> Section | None:
+    for page in _pages_called(name):
+        if page in topic_aliases.PAGES:
+            return _replacement(page)
+    return None
 
 
 def _replacement(page: str) -> Section | None:
