@@ -138,7 +138,7 @@ def instructions(context: Context) -> None:
 
 @agents.command("plugin-path")
 def plugin_path(context: Context) -> None:
-    """Print the folder of a plugin for Claude Code that holds these hooks.
+    """Print the path of our Claude Code plugin, which contains the hooks.
 
     \b
       claude --plugin-dir "$(synapse-git agents plugin-path)"  # without touching any settings

@@ -43,7 +43,7 @@ def uninstall(context: Context, everywhere: bool) -> int:
     """Remove the guard from this repository, or from all of them.
 
     Earlier hooks and settings are restored, byte for byte. Claims stay until they are released or expire. `setup`
-    leaves this repository alone from then on, until you run `install` here. --all also deletes the kept prompts.
+    leaves this repository alone from then on, until you run `install` here. --all also deletes the stored prompts.
     """
     if everywhere:
         return _uninstall_everywhere(context)

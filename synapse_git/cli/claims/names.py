@@ -119,9 +119,9 @@ class _Session:
 def run(context: Context, words: tuple[str, ...]) -> int:
     """Run a command with exclusive use of an agent name.
 
-    Nobody else can claim, release or commit under that name meanwhile. The command finds the name in SYNAPSE_AGENT
-    and its session token in SYNAPSE_SESSION. Its claims do not expire while it runs. The exit status is the
-    command's.
+    While it runs, nobody else can claim, release or commit under that name. The command finds the name in
+    SYNAPSE_AGENT and its session token in SYNAPSE_SESSION. Its claims do not expire while it runs. `session run`
+    exits with the same status as the command.
 
     \b
       synapse-git session run --agent ana -- my-agent --task 7  # only my-agent is ana
@@ -164,7 +164,7 @@ def _record_earlier_work(context: Context, digest: str) -> None:
 
 @names.command("list")
 def list_names(context: Context) -> None:
-    """List the names that belong to a session or a key."""
+    """List the agent names that a session or a key has reserved."""
     reply = context.query("/v2/names")
     lines = []
     for one in reply.document["names"]:
@@ -179,7 +179,7 @@ def list_names(context: Context) -> None:
 @names.command()
 @click.argument("name", metavar="NAME", type=text)
 def reclaim(context: Context, name: str) -> None:
-    """Take a name of yours back.
+    """Free a name that one of your sessions has reserved.
 
     Use this if a session hangs, or if its secret or key is lost. The session is disconnected, and the log records
     that. Claims under the name stay.

@@ -80,7 +80,7 @@ def withdraw(context: Context, name: str) -> None:
 
 @command(hidden=True)
 def metrics(context: Context) -> None:
-    """Print counters and gauges in the text format of Prometheus. Starts nothing."""
+    """Print counters and gauges in the text format of Prometheus. This does not start the hub."""
     answer = hub_client.ask_running(context.env, "/v2/metrics")
     if answer is None:
         raise HubUnreachable("no hub is running. Start it: synapse-git hub start")

@@ -29,11 +29,12 @@ _HOW_LONG = "Requests expire after ten minutes, or when their session ends"
 def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> int:
     """Approve an agent's blocked command, once.
 
-    A call that would discard or commit your work, or an idle agent's, needs your approval. This shows the call and
+    An agent needs your approval to discard or commit your work, or an idle agent's. This shows its command and
     asks you to confirm; in a script it does not ask. Then tell the agent to repeat the command within ten minutes.
     The approval covers one run of exactly that command, unless the question says that it covers more. If several
-    calls are waiting, they are listed and none is allowed. Agents cannot run this, and it cannot override a refusal
-    that protects a working agent. In Codex and Gemini CLI you can type just `allow` as your next prompt instead.
+    commands are waiting, they are only listed, and you choose one by its ID. Agents cannot run this, and it cannot
+    override a refusal that protects a working agent. In Codex and Gemini CLI you can type just `allow` as your next
+    prompt instead.
 
     \b
       synapse-git allow         # review the waiting call

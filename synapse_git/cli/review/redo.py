@@ -49,11 +49,13 @@ def redo(
 ) -> int:
     """Bring back what `undo` took out.
 
-    It reverses the newest undo that has not been redone yet. Run it again for the one before. Your edits since then
-    stay. If one of them is in the way, no file is changed, and the exit status is 1.
+    It reverses the newest undo that has not been redone yet. Run it again for the one before. Edits that you have
+    made since the undo are kept. If one of them conflicts with the redo, no file is changed, and the exit
+    status is 1.
 
     If a later turn has changed files, or you have switched branches, give the turn's number or the ID that `undo`
-    printed. If an agent gives neither, only its own undos are reversed. With PATH, only those files come back.
+    printed. If an agent runs `redo` without a number or ID, only its own undos are reversed. With PATH, only those
+    files come back.
     """
     _leave_deleted_directory(context)
     if since:

@@ -37,8 +37,8 @@ def seen(context: Context, agent: str | None, everywhere: bool) -> None:
     """Mark finished turns and warnings as seen.
 
     They no longer appear under "Needs you" in `status`, or in `diff --new`. Nothing else changes: lost work can still
-    be recovered. A question stays until it is answered, and a conflict returns if it spreads to another file. Agents
-    cannot run this.
+    be recovered. An agent's question stays listed until you answer it. A conflict is listed again if it spreads to
+    another file. Agents cannot run this.
 
     \b
       synapse-git seen           # in this repository, or in all if run outside one

@@ -26,7 +26,7 @@ _PATIENCE_S = 1.0
 @command()
 @click.argument("place", metavar="[claude|prompt]", type=click.Choice(["claude", "prompt"]), default="prompt")
 def statusline(context: Context, place: str) -> None:
-    """Print a few words for a status bar: who is at work here, and how much needs you.
+    """Print a few words for a status bar: who works here, and how many items need you.
 
     Use `claude` for Claude Code's status bar, and `prompt` for your shell's prompt. This never starts the hub.
 

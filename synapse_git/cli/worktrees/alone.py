@@ -22,7 +22,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
 
     It runs in a private copy of the checkout, in the same subdirectory. The copy has the dependencies and files
     such as .env, and editable installs point to it. What the command writes stays in the copy, so run formatters in
-    the checkout. The exit status is the command's.
+    the checkout. `alone` exits with the same status as the command.
 
     \b
       synapse-git alone -- npm test               # your own changes

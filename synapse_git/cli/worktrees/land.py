@@ -56,13 +56,15 @@ def land(
 ) -> int:
     """Test a branch with main, then merge it or open a pull request.
 
-    It waits for its turn, rebases the branch in its worktree, runs the command in synapse.land.test there, and
-    moves main and its checkout to the commit that passed. With --pr, or if synapse.land.by is pr, it takes the
-    remote's main and pushes the branch instead. A branch that fails is restored, and its agent is told. You can
-    name a branch by its worktree's path. The exit status is 1 if a branch did not land.
+    It waits for other landings to finish, rebases the branch in its worktree, and runs the command in
+    synapse.land.test there. If the tests pass, it moves main and its checkout to the tested commit. With --pr, or if
+    synapse.land.by is pr, it tests against the remote's main and pushes the branch instead. A branch that fails is
+    restored, and its agent is told. You can name a branch by its worktree's path. The exit status is 1 if a branch
+    did not land.
 
-    Uncommitted lines in main's checkout stay in place, if they merge cleanly with what lands. Name the current
-    branch's upstream to bring in what was last fetched in the same way. That runs no tests, and pushes nothing.
+    Uncommitted lines in main's checkout stay in place, if they merge cleanly with what lands. To pull while keeping
+    uncommitted lines, fetch and then name the current branch's upstream, such as origin/main. That runs no tests, and
+    pushes nothing.
 
     \b
       synapse-git land                  # the branch of this worktree

@@ -19,7 +19,7 @@ def port(context: Context, name: str | None) -> None:
     """Print a port number reserved for this worktree.
 
     The port is free when first assigned, and stays the same until the worktree is removed. Each NAME gets its own
-    port. No variable is set, so pass it on yourself.
+    port. The command only prints the number, so pass that to your server yourself.
 
     \b
       PORT=$(synapse-git port) npm run dev   # this worktree's port

@@ -29,8 +29,9 @@ def prepare(context: Context, worktree: str | None) -> int:
     """Copy dependencies, .env and submodules into a worktree.
 
     WORKTREE is its path or its branch; the default is the one that you are in. The files come from the main
-    checkout, which is not changed. Tests in the worktree use its own code. Nothing is overwritten. If it is
-    interrupted, run it again. At the end it runs the command in synapse.prepare.run there, if that is set.
+    checkout, which is not changed. Tests in the worktree import the worktree's code, not the main checkout's. Nothing
+    is overwritten. If it is interrupted, run it again. At the end it runs the command in synapse.prepare.run there,
+    if that is set.
 
     \b
       synapse-git prepare                           # this worktree

@@ -31,7 +31,7 @@ from synapse_git.repo import git, guard_settings, mainlines, partial_clones
 def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
     """Remove merged worktrees and their branches.
 
-    It first fetches the branches that they were to be merged into, such as main. A squashed or rebased pull request
+    It first fetches main and the other base branches. A squashed or rebased pull request
     counts as merged. A worktree stays if it is in use, has files that exist nowhere else, or has had no commit of its
     own. Ignored build output and logs are moved aside for 14 days. Nothing on the remote changes.
 
