@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import combinations
 
-from synapse_git.history.lines import import_owners, line_matching, line_owners, line_renames
+from synapse_git.history.lines import import_owners, line_matching, line_owners, line_refactorings, line_renames
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
@@ -26,12 +26,14 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     # A commit may have taken a line without another's rename, or only some names of an import.
     # A line that it has moved is new only if the removed ones are not counted. That is tried, but never assumed.
     unchanged = [line.text for line in lines if not line_owners.is_changed(line)]
-    for old_texts in (unchanged, _head_of(lines)):
+    attempts = []
+    for old_texts in (_head_of(lines), unchanged):
         gained = Counter(map(fingerprint, head)) - Counter(map(fingerprint, old_texts))
         restated = import_owners.by_way_of(_with_renames_left_out(lines, gained), head, is_head=True)
         if restated != lines and (result := _by_writers(restated, head)) is not None:
             return result
-    lines = restated
+        attempts.append(restated)
+    lines = attempts[0]
     by_diff = line_owners.diffed_against(lines, head)
     if not _unowned(by_diff):
         return by_diff
@@ -40,9 +42,15 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
 
 def _by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | None:
     """The lines after a commit of exactly some writers' changes. None if ``head`` is no such commit."""
+    refactored = list(line_refactorings.replaced(lines))
     for committed in _groups(lines, head):
-        if line_owners.with_only(lines, committed.__contains__) == head:
-            result = _after_commit(lines, committed)
+        taken = list(lines)
+        for index in refactored:
+            # Whoever has replaced a refactored line has committed the removal of HEAD's line too.
+            if lines[index].removed_by & committed:
+                taken[index - 1] = lines[index - 1]._replace(removed_by=lines[index].removed_by)
+        if line_owners.with_only(taken, committed.__contains__) == head:
+            result = _after_commit(taken, committed)
             if _head_of(result) == head:  # not if the last line has got a line end
                 return result
     return None
