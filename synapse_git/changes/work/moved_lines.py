@@ -47,7 +47,8 @@ def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequ
         texts = [file[index].text for index in _cut_by(movers, file)]
         if not removed_code.isdisjoint(map(fingerprint, texts)):
             cuts.append(texts)
-    pairs = equal_blocks.pair_lines(cuts, [[lines[index].first_text for index in pasted]])
+    pasted_texts = [lines[index].first_text for index in pasted]
+    pairs = equal_blocks.pair_lines(cuts, [pasted_texts], equal_blocks.MIN_LINES_IN_ONE_CHANGE)
     for source, target in pairs.items():
         index = pasted[target.row]
         if not lines[index].removed_by:

@@ -15,7 +15,9 @@ from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.definition_diff import defined_name
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 
-_MIN_LINES = 3
+MIN_LINES = 3
+MIN_LINES_IN_ONE_CHANGE = 2
+"""Fewer lines suffice where one change is known to have both removed and added them."""
 # The second words tell an import from a sentence that begins with "from" or "use".
 _IMPORT = re.compile(
     rb"\s*(import\b|#include\b|from\s+\S+\s+import\b|(use|using)\s.*[;{]\s*$|use\s+[A-Z]\S*\s*$)|.*\brequire\("
@@ -64,16 +66,16 @@ def is_import(text: bytes) -> bool:
     return bool(_IMPORT.match(text))
 
 
-def has_block(texts: Sequence[bytes]) -> bool:
-    return sum(map(_weight, texts)) >= _MIN_LINES
+def has_block(texts: Sequence[bytes], min_lines: int = MIN_LINES) -> bool:
+    return sum(map(_weight, texts)) >= min_lines
 
 
-def pair_lines(removed: Runs, added: Runs) -> dict[Position, Position]:
+def pair_lines(removed: Runs, added: Runs, min_lines: int = MIN_LINES) -> dict[Position, Position]:
     """For each removed line in a common block, where it was added. No added line is used twice."""
     old, new = _Side(removed), _Side(added)
     pairs = {}
     for _ in range(_MAX_ROUNDS):
-        blocks = sorted(_blocks(old, new), key=lambda block: -block.length)
+        blocks = sorted(_blocks(old, new, min_lines), key=lambda block: -block.length)
         if not blocks:
             break
         for removed_start, added_start, length in blocks:
@@ -108,8 +110,8 @@ class _Side:
             self.keys.append(None)
             self._positions.append(Position(run, len(texts)))
 
-    def opening(self, start: int) -> tuple[bytes | None, ...]:
-        return tuple(self.keys[start : start + _MIN_LINES])
+    def opening(self, start: int, length: int) -> tuple[bytes | None, ...]:
+        return tuple(self.keys[start : start + length])
 
     def take(self, start: int, length: int) -> list[Position]:
         """Use up a block. Returns its lines, with the blank lines, brackets and imports in and around it."""
@@ -122,17 +124,17 @@ class _Side:
         return [position for position in positions if position in self.unpaired]
 
 
-def _blocks(old: _Side, new: _Side) -> Iterator[_Block]:
+def _blocks(old: _Side, new: _Side, min_lines: int) -> Iterator[_Block]:
     """The longest block at each place of ``new``. Two of them may overlap in ``old``."""
     places = defaultdict[tuple[bytes | None, ...], list[int]](list)
     for start in range(len(old.keys)):
-        if None not in old.opening(start):
-            places[old.opening(start)].append(start)
+        if None not in old.opening(start, min_lines):
+            places[old.opening(start, min_lines)].append(start)
     start = 0
     while start < len(new.keys):
         longest = _Block(0, start, 0)
-        for place in places.get(new.opening(start), [])[:_MAX_PLACES]:
-            length = _MIN_LINES
+        for place in places.get(new.opening(start, min_lines), [])[:_MAX_PLACES]:
+            length = min_lines
             while old.keys[place + length] and old.keys[place + length] == new.keys[start + length]:
                 length += 1
             if length > longest.length:

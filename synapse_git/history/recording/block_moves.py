@@ -19,7 +19,7 @@ from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import repo_paths
 from synapse_git.history.lines import carried_removals, definition_diff, equal_blocks, line_order, line_owners
 from synapse_git.history.lines.carried_removals import Removal
-from synapse_git.history.lines.equal_blocks import Position
+from synapse_git.history.lines.equal_blocks import MIN_LINES, MIN_LINES_IN_ONE_CHANGE, Position
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.recording.drafts import Draft
@@ -67,7 +67,7 @@ class BlockMoves:
         for writer, drafts in self._drafts.items():
             files = _MoversFiles(self._store, self._worktree, writer, owners)
             cuts = self._cuts[writer]
-            unpasted = files.give_back(cuts, files.added_by(drafts)) if cuts else []
+            unpasted = files.give_back(cuts, files.added_by(drafts), MIN_LINES_IN_ONE_CHANGE) if cuts else []
             if writer.agents:
                 self._follow_other_writes(files, drafts, unpasted, writer.agents[0].partition(SUBAGENT)[0])
         owners.save()
@@ -138,17 +138,21 @@ class _MoversFiles:
                 pastes += self._pastes(path, rows)
         return pastes
 
-    def pair_lines(self, cuts: Sequence[CutBlock], pastes: Sequence[_Paste]) -> dict[Position, Position]:
+    def pair_lines(
+        self, cuts: Sequence[CutBlock], pastes: Sequence[_Paste], min_lines: int = MIN_LINES
+    ) -> dict[Position, Position]:
         added = []
         for path, indexes in pastes:
             added.append([self._lines(path)[index].text for index in indexes])
-        if not (cuts and any(map(equal_blocks.has_block, added))):
+        if not (cuts and any(equal_blocks.has_block(texts, min_lines) for texts in added)):
             return {}
-        return equal_blocks.pair_lines([line_owners.current(cut.lines) for cut in cuts], added)
+        return equal_blocks.pair_lines([line_owners.current(cut.lines) for cut in cuts], added, min_lines)
 
-    def give_back(self, cuts: Sequence[CutBlock], pastes: Sequence[_Paste]) -> list[CutBlock]:
+    def give_back(
+        self, cuts: Sequence[CutBlock], pastes: Sequence[_Paste], min_lines: int = MIN_LINES
+    ) -> list[CutBlock]:
         """Give the blocks of ``cuts`` among ``pastes`` to their writers. Returns what is left of ``cuts``."""
-        pairs = self.pair_lines(cuts, pastes)
+        pairs = self.pair_lines(cuts, pastes, min_lines)
         moves = defaultdict[tuple[int, int], dict[int, int]](dict)
         for source, target in pairs.items():
             moves[source.run, target.run][source.row] = pastes[target.run].indexes[target.row]
@@ -157,7 +161,7 @@ class _MoversFiles:
         unpasted = []
         for run, cut in enumerate(cuts):
             rest = _with_rows(cut, [row for row in range(len(cut.lines)) if (run, row) not in pairs])
-            if _has_others_changes(rest, self._mover):
+            if _has_others_changes(rest, self._mover) and equal_blocks.has_block(line_owners.current(rest.lines)):
                 unpasted.append(rest)
         return unpasted
 
@@ -218,7 +222,7 @@ def _cut_blocks(path: str, before: Sequence[Line], after: Sequence[bytes], write
     blocks = []
     for start, end, new in hunks:
         old = line_owners.current(present[start:end])
-        if not equal_blocks.has_block(old):
+        if not equal_blocks.has_block(old, MIN_LINES_IN_ONE_CHANGE):
             continue
         for removed, _ in equal_blocks.changed_rows(old, new):
             block = _with_rows(file, range(start + removed.start, start + removed.stop))
@@ -246,7 +250,7 @@ def _is_others_removal(removal: Removal, writer: Writer) -> bool:
 
 def _has_others_changes(block: CutBlock, writer: Writer) -> bool:
     has_others_line = any(line.touch_up or _is_foreign(line.added_by, writer) for line in block.lines)
-    return (has_others_line or bool(block.removals)) and equal_blocks.has_block(line_owners.current(block.lines))
+    return has_others_line or bool(block.removals)
 
 
 def _is_foreign(owners: Writers, writer: Writer) -> bool:

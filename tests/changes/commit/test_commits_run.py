@@ -36,9 +36,12 @@ def test_no_order_gives_a_wrong_commit(box, seed):
         pytest.param(97, id="a moved function ends like its new neighbour"),
         pytest.param(132, id="a shorter diff would join two functions"),
         pytest.param(133, id="a moved line is deleted with its import"),
+        pytest.param(226, id="a rename reaches a new line and a reformatted one"),
         pytest.param(233, id="reformatted lines are extracted"),
         pytest.param(297, id="a function is moved twice"),
         pytest.param(459, id="a renamed line is deleted"),
+        pytest.param(862, id="only two lines are extracted"),
+        pytest.param(866, id="one reformatted line is edited, and another deleted"),
     ],
 )
 def test_some_order_commits_everything(box, seed):
