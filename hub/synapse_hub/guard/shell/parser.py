@@ -24,6 +24,7 @@ from synapse_hub.guard.shell.language import comparisons, expansion, syntax
 from synapse_hub.guard.shell.language.scope import Scope
 from synapse_hub.guard.shell.language.syntax import Stage, text_of
 from synapse_hub.guard.shell.language.unknown_words import Outlines
+from synapse_hub.guard.shell.language.word_sources import WordSources
 from synapse_hub.guard.shell.launchers import new_worktrees, private_copies, wrappers
 from synapse_hub.guard.shell.model.command import Command, FileChange, Order, TooComplex, Word, joined, program_of
 from synapse_hub.guard.shell.model.disk import Disk, OutOfTime
@@ -92,6 +93,7 @@ class _Line:
 
     ``succeeded``, ``repeats``: see `Order`, for the commands that are being read.
     ``loop_items``: those of the ``patterns`` that the enclosing loops are at.
+    ``input_sources``: the commands whose output the present stage reads; see `word_sources`.
     """
 
     asks_git: bool
@@ -101,14 +103,20 @@ class _Line:
     commands: list[Command] = field(default_factory=list)
     patterns: set[str] = field(default_factory=set)
     outlines: Outlines = field(default_factory=Outlines)
+    sources: WordSources = field(default_factory=WordSources)
     stages: int = 0
     succeeded: int = 0
     repeats: bool = False
     loop_items: tuple[str, ...] = ()
+    input_sources: int = 0
 
     @property
     def items(self) -> comparisons.Items:
         return comparisons.Items(self.patterns, self.loop_items)
+
+    def sources_since(self, start: int, words: Sequence[Node] = ()) -> int:
+        """Find where the values of ``words`` come from. Their expansion has run the commands from ``start`` on."""
+        return self.sources.of(self.commands[start:], words)
 
     def count_stage(self) -> None:
         self.stages += 1
@@ -129,6 +137,7 @@ class _Shell:
         self._stdin = stdin
         self._typed: tuple[str, ...] = ()  # see `Command.input`
         self._outlines: tuple[str, ...] = ()  # see `Command.outlines`
+        self._sources = 0  # of the last words; see `Command.sources`
         self._is_in_loop = False
         self._searches = True
         self._calling = set[str]()
@@ -238,8 +247,9 @@ class _Shell:
         """``start``: the index of the first command of its pipeline."""
         self._line.count_stage()
         Limit.REDIRECTIONS.check(len(stage.redirects))
-        outer = self._stdin, self._typed
+        outer = self._stdin, self._typed, self._line.input_sources
         written = [change for redirect in stage.redirects for change in self._redirect(redirect)]
+        self._line.input_sources |= self._line.sources_since(start, stage.redirects)
         if changes := file_changes.recorded(written, self._disk):
             position = len(self._line.commands)
             self._line.commands.append(Command([], self._scope.directory, changes))
@@ -249,7 +259,7 @@ class _Shell:
             outcome = self._command(stage.node, stage.words)
         else:
             outcome = self._compound(stage.node)
-        self._stdin, self._typed = outer
+        self._stdin, self._typed, self._line.input_sources = outer
         sources = self._operands_since(start) if changes else frozenset()
         if changes:
             # As with `mv`, a file is only edited if what replaces it was made from it: `sed … a >tmp && cat tmp >a`.
@@ -457,6 +467,7 @@ class _Shell:
         body = node.child_by_field_name("body")
         if any(part.type == "in" for part in node.children):
             values = self._words(node.children_by_field_name("value"))
+            self._line.sources.assign(name, self._sources)
         else:
             values = [*(self.variable("@") or [None])]
         if len(values) > _MAX_ROUNDS:
@@ -485,13 +496,15 @@ class _Shell:
         """Returns the name of the variable. ``rest``: what tree-sitter has split off the value."""
         name, bracket, _ = text_of(node.child_by_field_name("name")).partition("[")
         value = node.child_by_field_name("value")
+        start = len(self._line.commands)
         if value and value.type == "array":
             values = self._words(value.named_children)
         else:
             values = [expansion.value([value, *rest], self) if value else ""]
         appends = any(part.type == "+=" for part in node.children)
-        is_one_unknown_word = values == [None] and not (appends or bracket)
-        self._line.outlines.assign(name, self._outline([value, *rest]) if value and is_one_unknown_word else "")
+        self._line.sources.assign(name, self._line.sources_since(start, [node, *rest]))
+        is_one_word = len(values) == 1 and not (appends or bracket)
+        self._line.outlines.assign(name, self._outline([value, *rest]) if value and is_one_word else "")
         self._scope.variables[name] = (None,) if appends or bracket or node.has_error else tuple(values)
         self._scope.check_size()
         return name
@@ -503,6 +516,7 @@ class _Shell:
         """``assigns``: the program takes ``NAME=VALUE``, which stays one word even if the value is unknown."""
         words: list[Word] = []
         outlines = []
+        start = len(self._line.commands)
         for group in syntax.adjacent([node for node in nodes if node.type != "comment"]):
             expanded = expansion.words(group, self)
             assignment = wrappers.ASSIGNMENT.match(text_of(group[0])) if assigns and expanded == [None] else None
@@ -510,6 +524,7 @@ class _Shell:
             if expanded == [None]:
                 outlines.append(self._outline(group))
         self._outlines = tuple(outlines)
+        self._sources = self._line.sources_since(start, nodes)
         return [*words[:_MAX_WORDS], None] if len(words) > _MAX_WORDS else words
 
     def _command(self, node: Node, more: list[Node]) -> _Outcome:
@@ -583,6 +598,7 @@ class _Shell:
         """Note what a builtin reads from its input. Only the values of ``mapfile -t NAME`` are worked out."""
         for word in words[1:]:
             self._line.outlines.assign(word or "")
+            self._line.sources.assign(word or "", self._line.input_sources)
         match words:
             case ["mapfile" | "readarray", "-t", str(name)] if text := self._stdin():
                 self._scope.variables[name] = tuple(text.removesuffix("\n").split("\n"))
@@ -644,6 +660,7 @@ class _Shell:
 
     def _run_each(self, started: list[list[Word]], starter: list[Word], directory: str, env: dict[str, Word]) -> None:
         typed = set(starter)
+        self._line.outlines.assign(wrappers.UNKNOWN_ITEM)
         for words in started:
             self._line.count_stage()
             self._line.patterns.update(word for word in words if word and word not in typed)
@@ -655,7 +672,8 @@ class _Shell:
         order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
         command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
         applies = reversed_patches.source_of(command, self._line.commands)
-        command = command._replace(outlines=self._outlines, applies=applies)
+        sources = self._sources | self._line.input_sources
+        command = command._replace(outlines=self._outlines, sources=sources, applies=applies)
         if self._disk.originals:
             command = new_worktrees.with_origin(command, self._disk)
         self._line.commands.append(command)

@@ -36,7 +36,7 @@ def findings(scene: Scene, commands: Sequence[Command], index: int) -> Iterator[
         return
     here = scene.checkout(step.directory) if step.directory else None
     earlier = [before for before in commands[:index] if git_verb(before)]
-    if not here or _lists_only_merged(earlier):
+    if not here or _lists_only_merged(command, earlier):
         return
     patterns = _patterns(command, earlier)
     prefix = "" if by_branch else LOCAL
@@ -58,10 +58,10 @@ def _deletes_unknown_ref(command: Command) -> bool:
     return words.has("d") and words.revision(0) == UNKNOWN_REVISION
 
 
-def _lists_only_merged(earlier: Sequence[Command]) -> bool:
+def _lists_only_merged(command: Command, earlier: Sequence[Command]) -> bool:
     """Do the names come from ``git branch --merged``? Another branch has the commits of those."""
-    for words in map(_words, reversed(earlier)):
-        if words.verb in ("branch", "for-each-ref") and not words.has("d", "D", "delete"):
+    for words in map(_words, filter(command.is_fed_by, earlier)):
+        if words.verb in ("branch", "for-each-ref") and not words.has("d", "D", "delete", "show-current"):
             return words.has("merged")
     return False
 
@@ -73,7 +73,8 @@ def _patterns(command: Command, earlier: Sequence[Command]) -> list[str]:
     made = {_new_branch(before) for before in earlier}
     patterns = []
     for outline in set(command.outlines) - made:
-        patterns.append("/".join(map(unknown_words.name_pattern, outline.split("/"))))
+        for name in unknown_words.alternatives(outline):
+            patterns.append("/".join(map(unknown_words.name_pattern, name.split("/"))))
     return patterns
 
 

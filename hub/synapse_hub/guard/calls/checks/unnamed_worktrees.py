@@ -22,17 +22,20 @@ from synapse_hub.guard.shell.model.options import arguments
 
 def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
     """Name one worktree that such a removal must not take, if there is any. Raises: CheckoutError."""
-    for name, directory, pattern in dict.fromkeys(_removals(commands)):
+    for name, directory, outline in dict.fromkeys(_removals(commands)):
+        patterns = [*map(unknown_words.name_pattern, unknown_words.alternatives(outline))]
         here = scene.checkout(directory) if directory else scene.home
         for root in file_lookups.worktree_roots(here)[1:] if here else ():
-            if fnmatchcase(os.path.basename(root), pattern) and _would_harm(scene, root):
+            fits = any(fnmatchcase(os.path.basename(root), pattern) for pattern in patterns)
+            if fits and _would_harm(scene, root):
                 yield Finding(name, UnnamedTargets("worktrees", (root,)))
                 return
 
 
 def _removals(commands: Sequence[Command]) -> Iterator[tuple[str, str, str]]:
-    """For each such command: what to call it, where it runs, and a wildcard for the worktree's name."""
+    """For each such command: what to call it, where it runs, and the outline of the worktree's path."""
     added = set[str]()
+    listings = []
     listed_in = ""
     for command in commands:
         outline = command.outlines[-1] if command.outlines else ""
@@ -40,20 +43,21 @@ def _removals(commands: Sequence[Command]) -> Iterator[tuple[str, str, str]]:
             words = GitWords(invocation(command), ())
             is_unnamed = words.operands[1:2] == [None]
             if words.subcommand == "list":
+                listings.append(command)
                 listed_in = words.directory
             elif words.subcommand == "add" and is_unnamed:
                 added.update(command.outlines)
             elif words.subcommand == "remove" and is_unnamed and words.has("f", "force") and outline not in added:
-                yield words.name, words.directory, unknown_words.name_pattern(outline)
-        elif listed_in and outline not in added and _removes_listed_folders(command):
-            yield "rm", listed_in, unknown_words.name_pattern(outline)
+                yield words.name, words.directory, outline
+        elif listed_in and outline not in added and _removes_listed_folders(command, listings):
+            yield "rm", listed_in, outline
 
 
-def _removes_listed_folders(command: Command) -> bool:
-    """Is it an ``rm -r`` whose operands come from a loop or from ``xargs``?"""
+def _removes_listed_folders(command: Command, listings: Sequence[Command]) -> bool:
+    """Is it an ``rm -r`` whose operands come from one of ``listings``, a loop or ``xargs``?"""
     if command.program != "rm" or None not in command.words:
         return False
-    is_fed = command.order.repeats or not command.outlines
+    is_fed = command.order.repeats or not command.outlines or any(map(command.is_fed_by, listings))
     return is_fed and arguments(command.words[1:], "").has("r", "R", "recursive")
 
 

@@ -50,6 +50,8 @@ def recorded(changes: Iterable[FileChange], disk: Disk) -> tuple[FileChange, ...
         else:
             origins = disk.made_from.get(change.source, frozenset())
             disk.add(change.path, directory=bool(change.source) and disk.is_directory(change.source))
+            if change.source:
+                disk.add_copy(change.path, change.source)
             if change.kind == "overwrites":
                 disk.made_from[change.path] = frozenset([change.source, *islice(origins, _MAX_ORIGINS)])
             if change.source and change.path.startswith(change.source) and "/" not in change.path[len(change.source) :]:

@@ -63,6 +63,7 @@ class Command(NamedTuple):
     ``head``: the revision that names its own HEAD in that checkout.
     ``outlines``: of the typed words that are unknown; see `unknown_words`.
     ``applies``: if it applies a patch, the earlier command of the line that prints that.
+    ``sources``: the commands whose output may be in its words or its input; see `word_sources`.
     """
 
     words: list[Word]
@@ -77,10 +78,14 @@ class Command(NamedTuple):
     head: str = "HEAD"
     outlines: tuple[str, ...] = ()
     applies: Command | None = None
+    sources: int = 0
 
     @property
     def program(self) -> str:
         return program_of(self.words)
+
+    def is_fed_by(self, earlier: Command) -> bool:
+        return bool(self.sources >> earlier.order.number & 1)
 
     def existing(self, directory: str) -> str:
         """The nearest existing directory at or above ``directory``; '' if it is unknown or in a new checkout."""

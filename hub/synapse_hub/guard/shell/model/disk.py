@@ -36,6 +36,7 @@ class Disk:
         self._budget = budget
         self.uncertain = False
         self.made_from: dict[str, frozenset[str]] = {}
+        self._copies: dict[str, str] = {}
         self._backups: dict[str, str] = {}
         self.new_checkouts: tuple[str, ...] = ()
         self.originals: dict[str, str] = {}
@@ -60,6 +61,16 @@ class Disk:
     def add_link(self, path: str, target: str) -> None:
         self.add(path)
         self._links[path] = target
+
+    def add_copy(self, path: str, source: str) -> None:
+        self._copies[path] = self.before_line(source)
+
+    def before_line(self, path: str) -> str:
+        """Find the present place of what the line moves or copies to the new ``path``. Any other path stays."""
+        for copy in _upwards(path):
+            if copy in self._copies and not os.path.lexists(path):
+                return self._copies[copy] + path[len(copy) :]
+        return path
 
     def remove(self, path: str) -> None:
         self._removed.add(path)

@@ -1,6 +1,7 @@
 """The branches and changed files of a guarded checkout, from which `listings` are made up.
 
-The queries are fixed: they take commit ids, and no word of an agent's line. All may raise `CheckoutError`.
+The queries are fixed: they take commit ids and `SORT_KEYS`, and no other word of an agent's line.
+All may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from typing import NamedTuple
 from synapse_git.repo import git
 
 _BRANCH_FIELDS = ("refname:lstrip=2", "objectname", "worktreepath", "subject", "upstream:short")
+SORT_KEYS = ("refname", "version:refname", "v:refname", "authordate", "committerdate", "creatordate")
 
 
 class Branch(NamedTuple):
@@ -43,12 +45,15 @@ class Untracked(Enum):
     IGNORED_TOO = ("--untracked-files=all", "--ignored")
 
 
-def branches(root: str, conditions: Mapping[str, str], *, tracks: bool) -> list[Branch]:
-    """``conditions``: commit ids by ``merged``, ``contains`` and their negations. ``tracks``: with `Branch.track`."""
+def branches(root: str, conditions: Mapping[str, str], *, tracks: bool, order: str) -> list[Branch]:
+    """List the branches in ``order``, which is one of `SORT_KEYS`, perhaps after a minus.
+
+    ``conditions``: commit ids by ``merged``, ``contains`` and their negations. ``tracks``: with `Branch.track`.
+    """
     fields = [*_BRANCH_FIELDS, "upstream:track,nobracket"] if tracks else _BRANCH_FIELDS
     options = [f"--{condition}={commit}" for condition, commit in conditions.items()]
     form = "".join(f"%({field})%00" for field in fields)
-    listed = git.output(root, "for-each-ref", f"--format={form}", *options, "refs/heads")
+    listed = git.output(root, "for-each-ref", f"--format={form}", f"--sort={order}", *options, "refs/heads")
     return [Branch(*row.split("\0")) for row in f"{listed}\n".split("\0\n")[:-1]]
 
 

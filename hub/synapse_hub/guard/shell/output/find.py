@@ -133,12 +133,16 @@ class _Query:
     def walk(self, starts: list[str]) -> Iterator[str]:
         """Shallow files come first, since time may run out in a directory of dependencies. Raises: OutOfTime."""
         waiting = deque[_Entry]()
+        is_complete = True
         for start in filter(None, starts):
             full = os.path.join(self._directory, start)
+            if not os.path.lexists(full):
+                new = os.path.normpath(full)
+                full = self._disk.before_line(new)
+                if full != new or self._disk.is_new(new):
+                    is_complete = False  # the line may put more there
             with suppress(OSError, ValueError):
                 waiting.append(_Entry(start, full, stat.S_IFMT(os.lstat(full).st_mode), 0))
-            if self._disk.is_new(os.path.normpath(full)) and not os.path.lexists(full):
-                raise _Unsupported
         while waiting:
             self._disk.check_time()
             entry = waiting.popleft()
@@ -150,6 +154,8 @@ class _Query:
                 descends = entry.depth < self._depths["-maxdepth"] and not (entry.is_pruned and self._prunes)
                 if entry.kind == stat.S_IFDIR and descends:
                     waiting += _children(entry)
+        if not is_complete:
+            raise _Unsupported
 
     def _alternatives(self) -> _Test:
         branches: list[list[_Test]] = [[]]

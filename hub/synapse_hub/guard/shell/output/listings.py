@@ -110,7 +110,10 @@ def _branches(words: GitWords, root: str) -> list[str] | None:
     commits = {name: git.commit_id(root, words.value(name) or "HEAD") for name in _BY_HISTORY if words.has(name)}
     if not all(commits.values()) or any(words.count(name) > 1 for name in commits):
         return None
-    branches = checkout_state.branches(root, commits, tracks=_shows_tracking(words))
+    order = words.value("sort") or "refname"
+    if order.removeprefix("-") not in checkout_state.SORT_KEYS or words.count("sort") > 1:
+        return None
+    branches = checkout_state.branches(root, commits, tracks=_shows_tracking(words), order=order)
     if patterns:
         branches = [branch for branch in branches if any(_names(words.verb, pattern, branch) for pattern in patterns)]
     if words.has("format") or words.verb == "for-each-ref":
@@ -262,9 +265,9 @@ def _quoted(words: GitWords, paths: Iterable[str]) -> list[str]:
 
 # By verb: its function, and the options that it understands.
 _LISTINGS: dict[str, tuple[_Listing, set[str]]] = {
-    "branch": (_branches, {*_BY_HISTORY, "format", "l", "list", "v", "verbose", "no-color", "show-current"}),
+    "branch": (_branches, {*_BY_HISTORY, "format", "sort", "l", "list", "v", "verbose", "no-color", "show-current"}),
     "diff": (_diff, {"name-only", "cached", "staged", "diff-filter", "relative", "z"}),
-    "for-each-ref": (_branches, {*_BY_HISTORY, "format"}),
+    "for-each-ref": (_branches, {*_BY_HISTORY, "format", "sort"}),
     "ls-files": (_ls_files, {"m", "modified", "o", "others", "d", "deleted", "exclude-standard", "z"}),
     "merge-base": (_merge_base, set()),
     "rev-parse": (_rev_parse, {"git-dir", "git-common-dir", "absolute-git-dir", "path-format", "abbrev-ref", "short"}),

@@ -41,6 +41,8 @@ def _filtered(words: Sequence[str], stdin: Callable[[], Word], disk: Disk, ignor
     if program not in _FILTERS:
         return None
     apply, flags, valued = _FILTERS[program]
+    if apply is _grep:
+        words = _with_one_expression(words)
     given = arguments([_as_count(word) if program in ("head", "tail") else word for word in words[1:]], valued)
     if not given.options <= {*flags.split(), *valued.split(), *ignored}:
         return None
@@ -66,6 +68,20 @@ def finds(words: Sequence[str], text: str, disk: Disk) -> bool | None:
     return None if output is None else bool(output)
 
 
+def _with_one_expression(words: Sequence[str]) -> list[str]:
+    """Join the patterns of ``grep -e a -e b``. It takes them as the lines of one pattern too."""
+    others, patterns = [], []
+    remaining = iter(words)
+    for word in remaining:
+        if not re.fullmatch("-[vEFioqswx]*e", word):
+            others.append(word)
+            continue
+        patterns.append(next(remaining, ""))
+        if word != "-e":
+            others.append(word.removesuffix("e"))
+    return [*others, "-e", "\n".join(patterns)] if patterns else others
+
+
 def _as_count(word: str) -> str:
     return f"-n{word[1:]}" if re.fullmatch(r"-\d+", word) else word
 
@@ -89,10 +105,11 @@ def _parsed(form: re.Pattern[str], text: Word) -> re.Match[str]:
 
 
 def _grep(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
-    pattern = _expression(given)
+    patterns = _expression(given).split("\n")
     extended = given.has("E", "F")
     if given.has("F"):
-        pattern = regex.literal(pattern)
+        patterns = [*map(regex.literal, patterns)]
+    pattern = ("|" if extended else r"\|").join(patterns)
     if given.has("i"):
         if re.search(r"\\[A-Z]|\[", pattern):
             raise Unsupported

@@ -15,6 +15,10 @@ UNNAMED = (
     "git branch -D fix/$NAME",
     "git switch -c copy $b && git switch - && git branch -D copy $b",
     "git update-ref -d refs/heads/fix/$NAME",
+    "git branch --merged; git branch -D $(./stale.sh)",
+    "git branch --merged | xargs git branch -d; ./stale.sh | xargs git branch -D",
+    "./stale.sh | xargs -I% sh -c 'echo %; git branch -D %'",
+    "b=fix/$NAME; ./check && b=tmp-$NAME; git branch -D $b",
 )
 
 
@@ -53,5 +57,12 @@ def test_cleaning_up_ones_own_branches_asks_nothing(agent):
         'b=$(uuidgen); git checkout -q -b "$b" && make; git checkout -; git branch -D "$b"',
         "b=$(date +%s); W=$(mktemp -d); git worktree add $W -b $b; git worktree remove $W; git branch -D $b",
         "./stale.sh | xargs git branch -d",
+        "git switch main; git branch --sort=-committerdate | grep -e tmp- -e try- | xargs git branch -D",
+        "b=tmp-$ONE; git branch -D $b; b=try-$TWO; git branch -D $b",
+        "./numbers | while read n; do b=tmp-$n; git branch -D $b; done",
+        "./numbers | xargs -I{} sh -c 'git branch -D tmp-{}'",
+        "all=$(git branch --merged | ./pick); git branch; for b in $all; do git branch -D $b; done",
+        'all=$(git branch --merged | ./pick); echo "$all" | xargs git branch -D',
+        "while read b; do git branch -D $b; done < <(git branch --merged | ./pick)",
     ):
         assert verdicts(agent, line) == ["allow"], line
