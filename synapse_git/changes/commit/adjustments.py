@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+from codecs import BOM_UTF8
+from collections.abc import Iterator, Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.work.checkout_work import names_of
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
+from synapse_git.languages import parsers
+
+# By language, an import that is only there to run its module. In Python, a comment for the linter shows that.
+_SIDE_EFFECT_IMPORTS = {
+    "JavaScript": rb"""(?:import *|require\()['"]([^'"]+)""",
+    "Go": rb'(?:import|\s) *_ +"([^"]+)',
+    "Python": rb"(?:from \S+ )?import ([\w.]+).*#.*(?:F401|unused-import|noqa\s*$)",
+}
 
 
 def notes(parts: Sequence[Part], chosen: Chosen, result: str) -> list[str]:
@@ -21,12 +31,29 @@ def notes(parts: Sequence[Part], chosen: Chosen, result: str) -> list[str]:
             names = ", ".join(map(texts.said, part.own.imports))
             importers = _listed(NOBODY.union(*part.own.imports.values()))
             found.append(f"{result} includes the import of {names} by {importers}, which these changes need in {path}")
+        if left_out := dict(_side_effects_left_out(part, chosen)):
+            names = ", ".join(map(texts.said, left_out))
+            importers = _listed(NOBODY.union(*left_out.values()))
+            found.append(f"{result} lacks the import of {names} by {importers} in {path}, which may have side effects")
         if writers := renames_left_out(part, chosen):
             renamed[path] = writers
     if renamed:
         renamers, paths = _listed(NOBODY.union(*renamed.values())), texts.few(list(renamed))
         found.append(f"{result} has the lines in {paths} as they were before the uncommitted rename by {renamers}")
     return found
+
+
+def _side_effects_left_out(part: Part, chosen: Chosen) -> Iterator[tuple[str, Writers]]:
+    """Find the modules that others import for their effects. No name shows whether the chosen lines need those."""
+    pattern = _SIDE_EFFECT_IMPORTS.get(parsers.family(part.file.path))
+    if part.own is None or pattern is None:
+        return
+    imported = re.findall(pattern, b"".join(part.own.selection.texts), re.MULTILINE)
+    for line in part.own.selection.lines:
+        if line.added_by and not line.removed_by and not any(map(chosen, line.added_by)):
+            found = re.match(pattern, line.text.removeprefix(BOM_UTF8))
+            if found and found[1] not in imported:
+                yield found[1].decode(errors="replace"), line.added_by
 
 
 def renames_left_out(part: Part, chosen: Chosen) -> Writers:

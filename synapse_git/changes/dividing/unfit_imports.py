@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from synapse_git.base import texts
 from synapse_git.changes.dividing.cuts import Cut, Tie, Version
+from synapse_git.changes.dividing.names import words_at
 from synapse_git.history.lines import import_statements
 from synapse_git.history.lines.import_statements import Imported
 from synapse_git.languages import parsers
@@ -21,7 +22,10 @@ def ties(cuts: Sequence[Cut]) -> Iterator[Tie]:
         match parsers.language(cut.path):
             case "Go":
                 yield from _unused(cut)
-            case "Python" | "TypeScript" | "TSX":
+            case "Python":
+                yield from _redefined(cut)
+                yield from _shadowed(cut)
+            case "TypeScript" | "TSX":
                 yield from _redefined(cut)
 
 
@@ -52,6 +56,39 @@ def _redefined(cut: Cut) -> Iterator[Tie]:
                 detail = f"it uses {texts.said(alias)}, whose changed import would be missing"
                 yield Tie(cut.path, cut.line_number(index), "name", *cut.sides([index, import_index]), detail)
                 break
+
+
+def _shadowed(cut: Cut) -> Iterator[Tie]:
+    """Find the new uses of a committed name that a left-out import binds again.
+
+    That import cannot go along, since it would also change what the committed code means.
+    """
+    added = [index for index in cut.result.indexes if cut.lines[index].added_by]
+    new_words = words_at(cut, added)
+    for alias, row in _left_out_names(cut):
+        if alias not in new_words:
+            continue
+        mentions = list(cut.whole.source.mentions([alias]))
+        for use in mentions:
+            index = cut.whole.indexes[use.row]
+            if use.role is not Role.USES or index not in added:
+                continue
+            rows = {binding.row for binding in use.bindings(mentions)}
+            if len(rows) > 1 and max(rows) == row:
+                detail = f"it uses {texts.said(alias)}, whose new import would be missing"
+                sides = cut.sides([index, cut.whole.indexes[row]])
+                yield Tie(cut.path, cut.line_number(index), "name", *sides, detail)
+                break
+
+
+def _left_out_names(cut: Cut) -> Iterator[tuple[str, int]]:
+    """The alias and the row of each top-level import that only the whole file has."""
+    kept = {entry for statement in import_statements.read([cut.content]) for entry in statement.entries}
+    for statement in import_statements.read([cut.whole.content]):
+        for entry in statement.entries:
+            is_submodule = entry.path.startswith(entry.alias + b".")
+            if entry not in kept and not is_submodule and not statement.text[:1].isspace():
+                yield entry.alias.decode(errors="replace"), statement.row_of(entry)
 
 
 def _imports(version: Version) -> dict[str, tuple[Imported, int]]:

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Mapping, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
-from synapse_git.changes.work import implied_imports, import_origins, unbound_names
+from synapse_git.changes.work import byte_order_marks, implied_imports, import_origins, unbound_names
 from synapse_git.changes.work.other_files import OtherFiles
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import import_owners, import_statements, line_owners
@@ -42,6 +43,14 @@ def share(path: str, lines: Sequence[Line], staying: Strip, files: OtherFiles, *
     ``staying``: gives those of a change's owners whose changes are in the result.
     ``is_undo``: the lines are to be stored, so a name that another writer has removed must not be forgotten.
     """
+    if byte_order_marks.has_moved(lines):
+        shared = _share(path, byte_order_marks.removed(lines), staying, files, is_undo=is_undo)
+        if shared.taken and not shared.restored:
+            return Shared(byte_order_marks.restored(shared.lines, staying), shared.taken)
+    return _share(path, lines, staying, files, is_undo=is_undo)
+
+
+def _share(path: str, lines: Sequence[Line], staying: Strip, files: OtherFiles, *, is_undo: bool) -> Shared:
     statements = list(import_owners.find(lines).values())
     if is_undo:
         statements = [changed for changed in statements if not changed.retracted]
@@ -127,7 +136,10 @@ class _Division:
         for alias, candidates in offers.items():
             # `import os.path` is needed where it is spelled, even if something else binds `os`.
             spelled = [offer for offer in candidates if _is_submodule(offer[1]) and offer[1].path in own_text]
-            for changed, entry in candidates if alias in _NAMELESS else spelled or candidates[:1]:
+            local = [offer for offer in candidates if self._is_local_to(offer[0], unbound.get(alias, ()))]
+            if not indentation(candidates[0][0].statement.text):
+                local = []  # the one at the top level serves all
+            for changed, entry in candidates if alias in _NAMELESS else spelled or local or candidates[:1]:
                 if spelled:
                     uses = [line for line in result if entry.path in line.text]
                 else:
@@ -138,6 +150,15 @@ class _Division:
                 if users and not self._lacks_origin(changed, entry):
                     needed[changed.key][entry] = users
         return needed
+
+    def _is_local_to(self, changed: ChangedImport, uses: Collection[Line]) -> bool:
+        """Is the statement indented, with one of ``uses`` in the rest of its block?"""
+        indent = indentation(changed.statement.text)
+        if not indent:
+            return False
+        below = (line for line in self._lines[max(changed.lines) :] if line.text.strip())
+        block = takewhile(lambda line: line.text.startswith(indent), below)
+        return any(line in uses for line in block)
 
     def _implied_uses(self, entry: Imported, result: Sequence[Line]) -> list[Line]:
         """Find the lines that need ``entry`` without naming it, unless another statement imports it already."""

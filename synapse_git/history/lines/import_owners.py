@@ -129,7 +129,8 @@ def by_way_of(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: bool = 
 
     def choose(changed: ChangedImport) -> FirstChanges | None:
         target = changed.counterpart(statements) or Statement(0, b"", {})
-        if target.text == changed.statement.text and not is_head:
+        # If several functions have the same import, only a diff can tell which one HEAD has got.
+        if target.text == changed.statement.text and (not is_head or _is_repeated(target, lines)):
             return None
         made = changed.in_head.symmetric_difference(target.entries)
         known = {entry: retraction.added_by for entry, retraction in changed.retracted.items()} | dict(changed.changes)
@@ -139,6 +140,10 @@ def by_way_of(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: bool = 
         return FirstChanges(dict.fromkeys(owners, NOBODY) if is_head else owners, target)
 
     return reordered(lines, choose)
+
+
+def _is_repeated(statement: Statement, lines: Sequence[Line]) -> bool:
+    return sum(other.text == statement.text for other in import_statements.read(line_owners.current(lines))) > 1
 
 
 # ---- reading the owners ----

@@ -19,12 +19,14 @@ _END = rb"[ \t]*;?[ \t]*(?:%b)?\r?(?:\n|\Z)" % _COMMENT
 _IN_PARENTHESES = rb"\((?:%b|\"[^\"\n]*\"|[\w\s,.\x80-\xff])*+\)" % _COMMENT
 _IN_BRACES = rb"\{(?:%b|[\w$\s,:\x80-\xff])*+\}" % _COMMENT
 _PATH = rb"""['"](?P<module>[^'"\n]+)['"]"""
+# Members of a required module, and calls with at most a string, as in `require('debug')('app')`.
+_ACCESS = rb"""(?:\.[\w$]+|\((?:'[^'\n]*'|"[^"\n]*")?\))*+"""
 _FORMS = {
     "from": rb"from +(?P<module>[\w.]+) +import *(?P<names>\*|%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES,
     "java": rb"import +(?P<kind>static +)?(?P<names>[\w$.*]+)(?=;)",
     "python": rb"import +(?P<names>[\w.]+(?: +as +\w+)?(?: *, *[\w.]+(?: +as +\w+)?)*)",
     "es": rb"import *(?P<kind>type +)?(?P<names>[\w$*, ]*(?:%b)?)\s*from *%b(?: with \{.*\})?" % (_IN_BRACES, _PATH),
-    "require": rb"\w+ +(?P<names>[\w$]+|%b) *=\s*require\(%b\)(?P<kind>\.[\w$.]+)?" % (_IN_BRACES, _PATH),
+    "require": rb"\w+ +(?P<names>[\w$]+|%b) *=\s*require\(%b\)(?P<kind>%b)" % (_IN_BRACES, _PATH, _ACCESS),
     "rust": rb"(?P<kind>pub(?:\([\w ]+\))? +)?use +(?P<names>(?:%b|[\w\s,:*{}])++)(?=;)" % _COMMENT,
     "go": rb'import *(?P<names>%b|(?:[\w.]+ +)?"[^"\n]+")' % _IN_PARENTHESES,
 }

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.changes.dividing.test_ties import plan, written
+from tests.changes.dividing.test_ties import plan, versions, written
 from tests.changes.recorded import Recorded
 
 pytestmark = pytest.mark.quick
@@ -20,6 +20,12 @@ NEEDED = {
     "shadowed.py": ("A+import re|x = 1|B+def f(re): return re  # re", "x = 1|def f(re): return re  # re"),
     "submodule.py": ("import a.b|A+import a.c|A+import a.d|x = 1|B+a.d.f()", "import a.b|import a.d|x = 1|a.d.f()"),
     "local.py": ("def f():|A+    import re|    pass|B+    re.I", "def f():|    import re|    pass|    re.I"),
+    "second.py": (
+        "def f():|A+ import re| one()|def g():|A+ import re| two()|B+ re.I",
+        "def f():| one()|def g():| import re| two()| re.I",
+    ),
+    "called.js": ("A+var log = require('debug')('x')|x;|B+log()", "var log = require('debug')('x')|x;|log()"),
+    "middle.py": ("A+import os|A+import re|A+import sys|x = 1|B+re.I", "import re|x = 1|re.I"),
     "swapped.py": ("A-from m import a, b|A+from m import b, c|x = 1|B+c()", "from m import a, b, c|x = 1|c()"),
     "relocated.py": ("A-from m import a|A+from n import a|x = 1|B+a()", "from m import a|x = 1|a()"),
     "hunk.py": (
@@ -240,6 +246,7 @@ def test_an_import_that_another_has_corrected_is_not_committed_as_it_was(box):
 def test_a_commit_waits_if_its_imports_would_not_fit_its_code(box):
     tied = {
         "class.py": "A-import datetime|A+from datetime import datetime|x = 1|B+datetime.today()",
+        "shadow.py": "from os.path import join|A+from shlex import join|x = 1|B+join(x)",
         "value.ts": "A-import type { K } from 'k';|A+import { K } from 'k';|x;|B+new K();",
         "unused.go": 'package a|import "fmt"|A+var a fmt.State|var x = 1|B-var b fmt.State',
     }
@@ -248,3 +255,33 @@ def test_a_commit_waits_if_its_imports_would_not_fit_its_code(box):
     assert {tie.path for tie in plan(repo, "bob").ties} == tied.keys()
     for writer in ("ana", "bob"):
         repo.synapse("commit", "-m", "x", "--of", writer)
+
+
+@pytest.mark.parametrize("way", ["commit", "undo"])
+def test_a_byte_order_mark_changes_nothing(box, way):
+    paths = ("first.py", "middle.py", "alias.py", "swapped.py", "hunk.py", "default.js", "A.java")
+    files = {path: ["\ufeff" + version for version in versions(NEEDED[path][0])] for path in paths}
+    repo = Recorded(box, {path: files[path][0] for path in paths})
+    for number, writer in enumerate(("ana", "bob"), 1):
+        for path in paths:
+            repo.write(writer, path, files[path][number])
+    expected = {path: "\ufeff" + text(NEEDED[path][1]) for path in paths}
+    assert contents(plan(repo, "bob")) == expected
+    if way == "undo":
+        assert repo.undo("ana").left == []
+        assert {path: repo.read(path) for path in paths} == expected
+    repo.synapse("commit", "-m", "x", "--of", "bob")
+    if way == "commit":
+        repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.status() == []
+
+
+def test_a_commit_names_the_imports_for_side_effects_that_it_lacks(box):
+    files = {
+        "a.js": "A+import 'polyfill';|x;|B+y;",
+        "a.go": 'package a|A+import _ "image/png"|var x = 1|B+var y = 2',
+        "a.py": "A+import os|A+import readline  # noqa: F401|x = 1|B+input()",
+        "layout.js": "A-import 'old'|A+import 'old';|x;|B+y;",
+    }
+    report = written(box, files).synapse("commit", "-m", "x", "--of", "bob")
+    assert set(re.findall("lacks the import of (.*) by ana", report)) == {"polyfill", "image/png", "readline"}
