@@ -96,7 +96,7 @@ def _report_failure(scene: Scene, pull: WatchedPull) -> None:
             f"synapse-git: A merge of {texts.said(scene.agent)} has failed, and Git may have reset and rewritten "
             f"{shown}. Read that again before you edit. If lines are missing:  synapse-git recover",
         )
-    if landing := pull_lookups.landing_name(here, pull.source):
+    if landing := pull_lookups.landing_name(scene, here, pull.source):
         way = advice.land_beneath(pull.move.place, landing)
     else:
         way = advice.worktree(pull.move.place)

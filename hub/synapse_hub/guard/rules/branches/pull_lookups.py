@@ -122,8 +122,23 @@ def claimed_files(scene: Scene, here: Checkout, at_work: AtWork, paths: Collecti
     return claimed
 
 
-def landing_name(here: Checkout, source: str) -> str:
+def _changes_claimed_file(scene: Scene, here: Checkout, source: str) -> bool:
+    """Would a merge of ``source`` change a file on which an agent at work here has a typed claim?"""
+    at_work = scene.at_work(here)
+    if not at_work.has_typed_claim:
+        return False
+    lines = scene.claims.lines
+    for path in claimed_files(scene, here, at_work, incoming_files(here, source)):
+        for claim in lines.claims_on(here, path):
+            if not lines.is_by_an_edit_here(claim, here) and not scene.sessions.is_held_for(scene.agent, claim):
+                return True
+    return False
+
+
+def landing_name(scene: Scene, here: Checkout, source: str) -> str:
     """Name ``source`` as `land` takes it to bring it into the current branch; '' if `land` cannot."""
+    if _changes_claimed_file(scene, here, source):
+        return ""
     if upstream := _as_upstream(here, source):
         return upstream
     is_on_main = refs.branch(here.git_dir) == mainlines.read(here.common_dir).local_main
@@ -154,10 +169,11 @@ def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str],
         source=source,
         in_the_way=tuple(sorted(in_the_way)),
         conflicts=conflicts,
-        landing="" if cannot_land else landing_name(here, source),
+        landing="" if cannot_land else landing_name(scene, here, source),
         is_upstream=bool(_as_upstream(here, source)),
         is_forward=is_forward,
         is_linear=rebases or only_forward,
+        is_claimed=_changes_claimed_file(scene, here, source),
     )
 
 

@@ -95,6 +95,8 @@ def instead_of_moving_head(move: HeadMove) -> list[str]:
 
 def _instead_of_update(move: HeadMove, update: Update) -> list[str]:
     place = move.place
+    if update.is_claimed:  # that stops a merge as it stops `land`
+        return []
     if update.conflicts:
         return [around_conflict(place, update.conflicts, update.landing)]
     if update.in_the_way:

@@ -56,7 +56,10 @@ def test_only_pulls_that_leave_the_working_agent_alone_pass(box, agents):
     assert "text are in its way" in puller.dry_run(MERGING_PULL).refusal
     writer.run("git reset -q && synapse-git claim -t b src/b.py")
     assert "src/b.py" in puller.dry_run(MERGING_PULL).refusal
+    refusal = puller.dry_run("git pull --rebase").refusal
+    assert "check --wait" in refusal and "synapse-git land" not in refusal and "--no-rebase" not in refusal
     writer.run("synapse-git release -t b && synapse-git claim docs")
+    assert "synapse-git land" in puller.dry_run("git pull --rebase").refusal
     written = (box.cwd / "text").stat().st_mtime_ns
     puller.run(way_in(puller.dry_run("git pull --rebase origin main").refusal, "git pull") + " && git push -q")
     assert (box.cwd / "text").stat().st_mtime_ns == written
