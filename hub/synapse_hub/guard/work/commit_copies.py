@@ -62,7 +62,10 @@ class CommitCopies:
         candidates: list[Commit] = []
         for revision in dict.fromkeys(self._uncommitted.pop(here.git_dir, [])):
             candidates += dropped_commits.listed(here.root, "--no-walk", revision)
-        return dropped_commits.carried_by(here.root, candidates[-_MAX_COMPARED_COMMITS:], commit)
+        carried = dropped_commits.carried_by(here.root, candidates[-_MAX_COMPARED_COMMITS:], commit)
+        if carried:  # the rest may follow in further commits
+            self.expect(here, [candidate.id for candidate in candidates if candidate.id not in carried])
+        return carried
 
 
 def _rebases(moves: Sequence[Move]) -> Iterator[Sequence[Move]]:

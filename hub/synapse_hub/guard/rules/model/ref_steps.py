@@ -94,6 +94,8 @@ class RefSteps:
             case Rewrites() | Replays():
                 self._move_inexactly(self.refs.head, UNKNOWN_FILES)
             case GivesUp() | Unknown():
+                if isinstance(effect, GivesUp):
+                    self._uncommitted = UNKNOWN_TIP
                 self.refs.move_head(replace(self.refs.head, files=UNKNOWN_FILES))
 
     def _creates(self, step: Step, ref: str) -> bool:

@@ -76,3 +76,22 @@ def test_a_deletion_is_reported_although_its_loop_was_predicted_to_be_empty(box,
     box.done("git", "branch", "-D", "yours", "own", cwd=repo, env=agent.shell_env)
     told = agent.end().told
     assert "yours was deleted" in told and "own was deleted" not in told
+
+
+def test_commits_that_are_made_again_one_by_one_keep_their_makers(box, repo):
+    sh(box, repo, f"git switch -qc yours; {commit('one')}; {commit('two')}; git switch -q main")
+    agent = SimulatedAgent(box, repo)
+    aborted = "git merge --no-commit --no-ff yours && git merge --abort"
+    assert verdicts(agent, f"{aborted} && {commit('own')} && git branch -D yours") == ["ask"]
+    agent.run("git cherry-pick -n main..yours && git commit -qm first one.txt")
+    agent.run(f"git commit -qm second && {commit('own')}")
+    sh(box, repo, "git branch -qD yours")
+    assert verdicts(agent, "git reset --hard HEAD~", "git reset --hard HEAD~2") == ["allow", "ask"]
+
+
+def test_a_deletion_is_reported_if_the_line_has_not_kept_the_commits_as_predicted(box, repo):
+    sh(box, repo, f"git switch -qc yours; {commit('one')}; {commit('two')}; git switch -q main")
+    agent, tip = SimulatedAgent(box, repo), sh(box, repo, "git rev-parse yours")
+    for keeping in ("ls || git branch kept yours;", "git merge --squash yours && git commit -m part one.txt &&"):
+        assert "yours was deleted" in agent.run(f"{keeping} git branch -D yours").told
+        sh(box, repo, f"git branch yours {tip}")
