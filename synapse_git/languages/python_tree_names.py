@@ -38,16 +38,35 @@ def mentions_at(node: Node, line: bytes) -> Iterator[Mention]:
         yield Mention(f"{name}= of {_callee(parent)}", Role.REACHES, row)
     elif parameters := _parameter_list(node):
         yield Mention(name, Role.BINDS, row)
-        if function := _function_with_fixed_keywords(parameters):
+        for function in _names_with_fixed_keywords(parameters):
             yield Mention(f"{name}= of {function}", Role.OFFERS, row)
     elif _is_capture(parent):
         yield Mention(name, Role.BINDS, row)
     elif _is_target(node) or _DEFINING_KEYWORD.fullmatch(line[:column]):  # an error may have swallowed the keyword
-        yield Mention(name, Role.BINDS, row)
-        if column == 0 or not any(_LOCAL_SCOPE.fullmatch(above.type) for above in ancestors(parent)):
-            yield Mention(name, Role.OFFERS, row)
+        yield from _defined(node, parent)
     elif parent.type not in ("keyword_pattern", "global_statement", "nonlocal_statement"):
         yield Mention(name, Role.USES, row)
+
+
+def _defined(node: Node, parent: Node) -> Iterator[Mention]:
+    name = text_of(node)
+    row, column = node.start_point
+    yield Mention(name, Role.BINDS, row)
+    if column == 0 or not any(_LOCAL_SCOPE.fullmatch(above.type) for above in ancestors(parent)):
+        yield Mention(name, Role.OFFERS, row)
+    is_annotated = parent.type == "assignment" and parent.child_by_field_name("type") is not None
+    if is_annotated and (owner := _class_of(parent)):  # a dataclass is called with its fields
+        yield Mention(f"{name}= of {owner}", Role.OFFERS, row)
+
+
+def _class_of(statement: Node) -> str:
+    """The name of the class whose body has ``statement``; '' if it is anywhere else."""
+    for above in ancestors(statement):
+        if above.type == "class_definition" and (name := above.child_by_field_name("name")):
+            return text_of(name)
+        if above.type not in ("expression_statement", "decorated_definition", "block"):
+            break
+    return ""
 
 
 def _imported(node: Node, parent: Node, statement: Node) -> Iterator[Mention]:
@@ -93,12 +112,15 @@ def _parameter_list(node: Node) -> Node | None:
     return None
 
 
-def _function_with_fixed_keywords(parameters: Node) -> str:
-    """The name of the function; '' for a lambda, and if it takes any keyword."""
-    name = parameters.parent and parameters.parent.child_by_field_name("name")
-    if name is None or any(text_of(parameter).startswith("**") for parameter in parameters.children):
-        return ""
-    return text_of(name)
+def _names_with_fixed_keywords(parameters: Node) -> Iterator[str]:
+    """The names by which the function is called; none for a lambda, and if it takes any keyword."""
+    function = parameters.parent
+    name = function and function.child_by_field_name("name")
+    if not function or not name or any(text_of(parameter).startswith("**") for parameter in parameters.children):
+        return
+    yield text_of(name)
+    if text_of(name) == "__init__" and (owner := _class_of(function)):
+        yield owner
 
 
 def _is_capture(parent: Node) -> bool:

@@ -59,6 +59,7 @@ from .shop.cart import total as sum_up, tax
 LIMIT, (low, *rest) = js.loads(tax)
 class Cart(Base):
     size: int = LIMIT
+    def __init__(self, owner): pass
     def add(self, item: Item, count=low, price: int = 0):
         self.items[item] = self.last = [part for part in item.parts if (seen := part)]
         with open(item) as file:
