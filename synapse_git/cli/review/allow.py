@@ -24,7 +24,7 @@ _HOW_LONG = "Requests expire after ten minutes, or when their session ends"
 
 @command()
 @click.argument("which", metavar="[ID]", required=False, type=text)
-@click.option("--list", "only_list", is_flag=True, help="Only list the waiting calls.")
+@click.option("--list", "only_list", is_flag=True, help="Only list the commands that need approval.")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask on a terminal.")
 def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> int:
     """Approve an agent's blocked command, once.

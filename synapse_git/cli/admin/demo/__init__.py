@@ -16,7 +16,7 @@ from synapse_git.cli.common.context import Context
 
 
 @command()
-@click.option("--team", is_flag=True, help="Play two machines of a team. They listen only on 127.0.0.1.")
+@click.option("--team", is_flag=True, help="Simulate a team of two machines. They listen only on 127.0.0.1.")
 def demo(context: Context, team: bool) -> int:
     """See it work in a scratch repository.
 

@@ -22,8 +22,14 @@ _TRIES = 3
 
 
 @command()
-@click.option("--listen", metavar="HOST:PORT", type=text, required=True, help="Where members reach this hub.")
-@click.option("--journal", metavar="URL", type=text, required=True, help="The database that `team init` was given.")
+@click.option("--listen", metavar="HOST:PORT", type=text, required=True, help="The address that members connect to.")
+@click.option(
+    "--journal",
+    metavar="URL",
+    type=text,
+    required=True,
+    help="The PostgreSQL URL that you gave to `team init --journal`.",
+)
 def standby(context: Context, listen: str, journal: str) -> None:
     """Have this machine take over when the team's owner fails.
 
