@@ -78,6 +78,8 @@ class Move(NamedTuple):
     def is_pure(self, stays: Callable[[Writers], bool]) -> bool:
         """Do the changes that stay have the moved code as HEAD has it, and all that was added around it?"""
         inside = set(self._inside(self.destination.lines))
+        # `in` consumes this iterator, so the lines must come in their committed order.
+        committed = (code_of(line.text) for line in self.source.lines if not line.added_by)
         for index, line in enumerate(self.destination.lines):
             if not is_significant(line.text):
                 continue
@@ -85,6 +87,8 @@ class Move(NamedTuple):
                 is_in_result = stays(line.added_by) and not stays(line.removed_by)
                 is_moved = overlap(line.added_by, self.movers) and code_of(line.first_text) in self.code
                 if is_in_result != is_moved:
+                    return False
+                if is_moved and code_of(line.first_text) not in committed:
                     return False
             elif not stays(line.removed_by or line.added_by):
                 return False

@@ -11,6 +11,8 @@ from tests.changes.commit.running import interpreters
 from tests.changes.commit.running.cases import Case, language_of
 from tests.faults.scale import LONG, times
 
+MOVED_THEN_REORDERED = 86
+
 
 def played(box, seed, *, by_command=True):
     extension = language_of(seed).extension
@@ -22,7 +24,7 @@ def played(box, seed, *, by_command=True):
     return case
 
 
-@pytest.mark.parametrize("seed", range(times(4, 300)))
+@pytest.mark.parametrize("seed", sorted({*range(times(4, 300)), MOVED_THEN_REORDERED}))
 def test_no_order_gives_a_wrong_commit(box, seed):
     case = played(box, seed)
     assert not case.faults, "\n".join(case.log)
