@@ -212,6 +212,9 @@ class _Family:
         return self._lost_in(cuts, name, _DEFINING, only_top=True)
 
     def _lost_by_receiver(self, cut: Cut, use: Mention) -> _Lost | None:
+        line = cut.lines[cut.result.indexes[use.row]]
+        if line.removed_by and not line.added_by:
+            return None  # only HEAD has this line, so it needs no new definition, such as a moved copy of its class
         for supplier in self._suppliers_of(use.name):
             index = members.lost_definition(cut, use, supplier)
             if index is not None:

@@ -23,16 +23,16 @@ class Parcel:
 
     def send(self, desk):
         desk.weigh(self)
-        desk.load(self)
+        desk.load(self.limit)
 """
 REST = "class Van:\n" + "".join(f"    stop_{number} = {number}\n" for number in range(40))
 CHANGES = {
     "equal lines": ("weigh(self)\n", "weigh(self)\n        desk.tape(\n            self,\n        )\n"),
-    "an equal last line": ("load(self)\n", "load(self)\n        desk.close()\n"),
+    "an equal last line": ("load(self.limit)\n", "load(self.limit)\n        desk.close()\n"),
     "an edit": ("limit = 30", "limit = 25"),
     "the first line": ("class Letter:", "class Letter(dict):"),
     "a deletion": ("    fragile = False\n", ""),
-    "no last line": ("        desk.load(self)\n", ""),
+    "no last line": ("        desk.load(self.limit)\n", ""),
 }
 
 
