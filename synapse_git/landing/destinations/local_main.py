@@ -140,7 +140,7 @@ class LocalMain:
         text = f"{headline}\n{lander} landed it. That changed {names} in {repo_paths.show(main.root)}."
         if edited:
             merged = texts.few([*map(repo_paths.show, edited)], 30)
-            text += f" All uncommitted lines are kept. Read {merged} again before you write there."
+            text += f"\nAll uncommitted lines are kept. Read {merged} again before you write there."
         with suppress(SynapseError):  # it has landed, whatever fails now
             tell(self._invocation, people_in(self._invocation, main.root), text)
         if candidate.commit != branch.commit:

@@ -92,10 +92,10 @@ def _describe(recorder: Recorder, path: str, changes: Sequence[Entry]) -> str:
         return f"{texts.said(who)} changed {repo_paths.show(path)} (committed by now)" if is_committed else ""
     spans = [f"{first}-{last}" if last > first else str(first) for first, last in ranges]
     is_one_line = len(ranges) == 1 and ranges[0][0] == ranges[0][1]
-    lines = f"{'line' if is_one_line else 'lines'} {texts.few(spans)}"
-    if is_committed:
-        lines += ", and what is committed by now"
-    where = f" ({lines})" if spans else ""
+    where = f" ({'line' if is_one_line else 'lines'} {texts.few(spans)})" if spans else ""
+    without_lines = set(names(frozenset(writers))).difference(names(state.ownership.owners))
+    if without_lines and is_committed:  # the numbers would lack what those writers have changed
+        where = " (partly committed by now)"
     return f"{texts.said(who)} changed {repo_paths.show(path)}{where}"
 
 

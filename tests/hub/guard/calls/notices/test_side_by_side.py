@@ -42,13 +42,13 @@ def test_a_push_of_a_third_agents_commit_does_not_warn_of_uncommitted_lines(box,
     assert "warning" not in ben.run("git push -q").text
 
 
-def test_a_notice_says_that_its_line_numbers_lack_committed_changes(box, agents):
+def test_a_notice_gives_no_line_numbers_that_lack_a_writers_committed_changes(box, agents):
     ana, ben = agents
     ana.edit("text", "line 10\n", "ten\n")
     ben.edit("text", "line 20\n", "twenty\n")
     ben.run("synapse-git commit -m twenty")
-    ben.edit("text", "line 30\n", "thirty\n")
-    assert "changed text (line 30, and what is committed by now)" in ana.heard_by_next_call()
+    SimulatedAgent.started(box).edit("text", "line 30\n", "thirty\n")
+    assert "changed text (partly committed by now)" in ana.heard_by_next_call()
 
 
 def test_an_approved_deletion_names_its_commits_once_and_is_logged_after_the_approval(box, agents):
