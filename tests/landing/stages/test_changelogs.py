@@ -78,8 +78,9 @@ def test_branches_that_add_entries_all_land_as_predicted(project):
     project.sh("sed s/Bta/Beta/ NEWS.md >new; mv new NEWS.md; git commit -qam typo", reworded)
     project.branch("heading", add_entry("## 1.1"))
 
-    predicted = project.box.synapse("conflicts", "--json", cwd=project.root).out
-    assert predicted.count('"NEWS.md"') == 2
+    predicted = project.box.synapse("conflicts", "--json", cwd=project.root).json()
+    assert [[file["path"] for file in pair["files"]] for pair in predicted["conflicts"]] == [["NEWS.md"]] * 2
+    assert predicted["resolved_by_land"] == ["NEWS.md"]
     plan = {row["branch"]: row["notes"] for row in project.land("--all", "--dry-run", "--json").json()["branches"]}
     assert plan == {"a": [], "b": [], "heading": ["it will conflict with a and b"]}
 
