@@ -73,7 +73,7 @@ def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_t
     assert "send(body)" not in box.done("synapse-git", "diff", "claude-2")
 
 
-def test_the_joint_commit_after_a_move_to_another_file_has_both_files(box, repo):
+def test_a_move_to_another_file_is_committed_first_and_anothers_edit_in_it_second(box, repo):
     head, function = "import os\n", "def send(body):\n    check(body)\n    post(body)\n"
     box.write(FILE, head + function)
     box.done("sh", "-c", "git add . && git commit -qm send")
@@ -84,9 +84,10 @@ def test_the_joint_commit_after_a_move_to_another_file_has_both_files(box, repo)
     two.edit(FILE, moved, "from part import send\n")
     one.event("Stop")
 
-    together = two.run("synapse-git commit -m two", check=False).result.err.rpartition(": ")[2]
+    two.run("synapse-git commit -m two")
+    assert box.done("git", "show", "HEAD:src/part.py") == function
 
-    assert two.run(together).ok
+    one.run("synapse-git commit -m one")
     assert (box.done("git", "show", "HEAD:src/part.py"), box.done("git", "status", "--porcelain")) == (moved, "")
 
 
