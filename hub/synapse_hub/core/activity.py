@@ -69,12 +69,15 @@ class Activity:
         edits = ((agent, self._edits.get((path, agent))) for agent in self.active)
         return tuple(agent for agent, one in edits if one and one.start - _CLOCK_STEP_S <= at and one.is_pending(at))
 
-    def edited_since(self, agent: str, since: float, *, pending: bool = True) -> list[str]:
-        """What ``agent`` has begun to edit since then; with ``pending`` also what it was still to write."""
+    def edited_since(self, agent: str, since: float, *, made_until: float = 0.0) -> list[str]:
+        """What ``agent`` has begun to edit since then, or was still to write.
+
+        ``made_until``: the edits that it has announced before that time are known to be over.
+        """
         return [
             path
             for (path, editor), one in self._edits.items()
-            if editor == agent and (one.start >= since or (pending and one.is_pending(since)))
+            if editor == agent and (one.start >= since or (one.start >= made_until and one.is_pending(since)))
         ]
 
     def present(self, now: float) -> set[str]:

@@ -40,4 +40,4 @@ def _has_moved_on(agent: str, wait: Wait, checkouts: CheckoutMemory, now: float)
     if wait.at < now - _AFTER_REFUSAL_S:
         return True
     refused_at = wait.at + time.time() - now
-    return bool(checkouts.activity(("", wait.worktree)).edited_since(agent, refused_at, pending=False))
+    return bool(checkouts.activity(("", wait.worktree)).edited_since(agent, refused_at, made_until=refused_at))

@@ -110,6 +110,18 @@ def test_no_edit_of_anybody_is_lost(box: Box, repo: Path, seed: int) -> None:
         assert text == "base\n" or text in committed or any(text in worker._mine.values() for worker in workers)
 
 
+def test_a_commit_that_is_noticed_late_leaves_the_claim_of_the_next_edit(box: Box, repo: Path) -> None:
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
+    ana, ben = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    ana.write("src/a.py", "first\n")
+    busy = repo / ".git/sequencer"  # the hub reads no commit while Git seems to be at work
+    busy.mkdir()
+    box.done("git", "commit", "-qam", "first", cwd=repo, env=ana.shell_env)
+    assert not ana.begin_edit(repo / "src/a.py").refusal
+    busy.rmdir()
+    assert ana.name in ben.begin_edit(repo / "src/a.py").refusal
+
+
 def test_a_waiting_command_does_not_get_an_edit_that_shares_a_word_with_it(box: Box, repo: Path) -> None:
     box.write("src/a.py", "limit = 12\n", cwd=repo)
     box.done("git", "commit", "-qam", "limit", cwd=repo)
