@@ -168,7 +168,7 @@ def test_claude_code_is_told_what_concerns_its_session(repo: Path, box: Box) -> 
     assert line() == "claude-1\n"
     box.done("synapse-git", "claim", "src", "docs/guide.md", agent="claude-1")
     assert box.synapse("claim", "src/a.py", agent="ben").code == 1
-    assert line() == "claude-1 · 2 files · ben waits\n"
+    until(lambda: line() == "claude-1 · 2 files · ben waits\n")  # a status line waits only a second for the hub
     assert box.done("synapse-git", "statusline", agent="ben") == "claude-1 at work · waits for claude-1\n"
 
 
