@@ -168,6 +168,13 @@ def test_what_a_turn_writes_and_then_carries_to_another_worktree_is_undone_there
     assert (clone.shown(clone.agent.name, cwd=there), clone.shown("you", cwd=there)) == ([], ["+MINE"])
 
 
+def test_a_file_of_both_keeps_its_writers_if_its_arrival_is_recorded_first(box, repo):
+    clone, there = Clone(box), repo.parent / "there"
+    carry = "cp long ../there/long; synapse-git -C ../there diff; git checkout -q long"
+    clone.turn("echo AGENT >>long", ADD, carry)
+    assert (clone.shown(clone.agent.name, cwd=there), clone.shown("you", cwd=there)) == (["+AGENT"], ["+MINE"])
+
+
 def test_lines_that_an_agent_recovers_are_in_no_turn(box, repo):
     clone = Clone(box)
     clone.turn("git checkout -q long")

@@ -127,9 +127,9 @@ def _is_carried(original: FileState, twin: FileState, by: Writer, written_later_
         has_agents_lines = any(owner.agents for owner in original.ownership.owners)
         is_new_and_persons = written_later_s > -SAME_COMMAND_S and twin.ownership.owners == {PERSON}
         return has_agents_lines and is_new_and_persons and not original.ignored
-    is_others = not any(map(by.overlaps, original.ownership.owners))
+    has_others_lines = not all(map(by.overlaps, original.ownership.owners))
     # What a call writes in a worktree that it has just made may count as the person's.
     has_just_arrived = twin.ownership.owners == {PERSON} and twin.since > time.time() - SAME_COMMAND_S / 2
     is_by_carrier = has_just_arrived or all(owner.agents == by.agents for owner in twin.ownership.owners)
     is_recent = twin.copy.at > time.time() - CARRIED_WITHIN_S / 2  # with room for the rest of the call
-    return is_others and is_by_carrier and is_recent and not original.ignored
+    return has_others_lines and is_by_carrier and is_recent and not original.ignored
