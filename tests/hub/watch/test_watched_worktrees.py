@@ -42,8 +42,9 @@ def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
     box.write(location.top(box.env), "in the way")
     claim(box, "ana", "src", task="t1")
     until(lambda: worktree(box)["watch"]["copies"])
-    told = box.synapse("doctor").out
-    assert f"unfinished work in {repo} could not be recovered if it were lost: the edit history in" in told
+    told = box.synapse("doctor")
+    assert told.code == 1
+    assert f"changes in {repo} are not recorded, so lost work could not be recovered: the edit history in" in told.out
 
 
 def test_a_worktree_without_the_guard_is_not_watched(box):
