@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -11,6 +12,11 @@ from synapse_git.repo import checkout
 
 if TYPE_CHECKING:
     from synapse_git.client.caller import Caller
+
+# `team leave` tells the owner before it changes this machine's settings.
+_LEAVING_REFUSALS = ("NOT_AUTHORISED", "UNGOVERNED")
+_LEAVING_S = 5.0
+_POLL_S = 0.2
 
 
 class CurrentProject:
@@ -33,6 +39,15 @@ class CurrentProject:
             return (here.namespace(), here.shares()) != (self.namespace, self.shares)
         except CheckoutError:  # the checkout was moved or deleted, which changes no project
             return False
+
+    def outdates(self, reason: str) -> bool:
+        """Was a refusal with this reason code about the previous project? This waits briefly for a `team leave`."""
+        deadline = time.monotonic() + _LEAVING_S
+        while not self.has_changed():
+            if reason not in _LEAVING_REFUSALS or time.monotonic() > deadline:
+                return False
+            time.sleep(_POLL_S)
+        return True
 
     def _reopen(self) -> checkout.Checkout:
         return checkout.find(self._caller.checkout.root, self._caller.env)
