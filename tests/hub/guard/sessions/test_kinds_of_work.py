@@ -25,7 +25,7 @@ EXPECTED = {
     "git rebase upstream":                    "allow allow  allow allow final   final   final",
     "mv src/a.py ignored.log":                "allow allow  allow allow confirm final   final",
     "mv src/a.py src/b.py":                   "allow allow  allow allow confirm final   final",
-    "mv src/a.py src/c.py && rm src/c.py":    "allow allow  allow allow confirm final   final",
+    "mv src/a.py src/c.py && rm src/c.py":    "allow allow  allow ask   confirm final   final",
     "git stash && make && git stash pop":     "allow allow  allow allow confirm final   final",
     "git switch upstream":                    "allow allow  allow allow confirm final   final",
     "git restore src/a.py":                   "allow allow  allow ask   confirm final   final",
