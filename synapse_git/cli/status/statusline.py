@@ -35,22 +35,24 @@ def statusline(context: Context, place: str) -> None:
       synapse-git statusline prompt  # "claude-1, claude-2 at work · 2 need you"
     """
     told = _told_by_agent() if place in PROGRAMS else {}
-    context.directory_option = str((told.get("workspace") or {}).get("current_dir") or context.directory_option)
+    there = Context(context.env)  # the given context has cached the directory in which the command started
+    there.agent_option = context.agent_option
+    there.directory_option = str((told.get("workspace") or {}).get("current_dir") or context.directory_option)
     me, worktrees, needs = "", list[dict[str, Any]](), list[dict[str, Any]]()
     with suppress(SynapseError):
-        here = context.checkout_if_any
+        here = there.checkout_if_any
         git_dir = here.outer.git_dir if here else ""
         session = str(told.get("session_id", ""))
-        me = agent_names.of_session(place, session, "", context.env, git_dir) if told else context.agent
+        me = agent_names.of_session(place, session, "", context.env, git_dir) if told else there.agent
         if here:
-            worktrees, needs = _overview(context, here)
+            worktrees, needs = _overview(there, here)
     agents = [agent for worktree in worktrees for agent in worktree["agents"]]
     own: dict[str, Any] = next((one for one in agents if one["name"] == me), {})
     words = [me, _count(own.get("files", 0), "file")] if told else [_others(me, agents)]
     words += [f"{texts.few(own['wanted'], 2)} wait{'s' * (len(own['wanted']) == 1)}"] if own.get("wanted") else []
     words += [f"waits for {one['for']}" for one in own.get("waits", ())[:1]]
     words.append(_count(own.get("messages", 0), "message"))
-    if listed := _count_folded(context, needs):
+    if listed := _count_folded(there, needs):
         words.append(f"{listed} need{'s' * (listed == 1)} you")
     lost = sum(worktree.get("lost", 0) for worktree in worktrees)
     if lost and any(item["kind"] == "loss" for item in needs):
