@@ -13,7 +13,10 @@ from synapse_git.cli.admin import hub
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.common import worktree_setup
 from synapse_git.cli.common.context import Context
-from synapse_git.repo import clean_filters, git
+from synapse_git.history.storage import location
+from synapse_git.history.storage.database import HistoryError
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import checkout, clean_filters, git
 
 _RESTART = "synapse-git doctor --fix"
 
@@ -66,6 +69,12 @@ def _not_recorded(context: Context, root: str, failure: str) -> Finding:
     except CheckoutError:
         cure = cure_if_marked_bare(root)
         return Finding(False, what, cure or f"repair what Git complains about: git -C {texts.shell(root)} status")
+    folder = location.folder(context.hub, checkout.find(root, context.env).common_dir)
+    try:
+        Store(folder).close()
+    except HistoryError:  # it fails in this shell too, so a restart alone would not help
+        cure = f"make sure that you can write to the directory {texts.shell(folder)}, and that its disk has room"
+        return Finding(False, what, cure)
     return _cured_by_restart(context, what)
 
 

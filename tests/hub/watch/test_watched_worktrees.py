@@ -1,5 +1,7 @@
 """The hub watches where somebody is at work, and only there."""
 
+import os
+
 from synapse_git.history.storage import location
 from tests.history.in_process import copies
 from tests.hub.watch.watching import foreign_edits, is_live, worktree
@@ -45,6 +47,9 @@ def test_where_no_copies_can_be_kept_doctor_says_so(box, repo):
     told = box.synapse("doctor")
     assert told.code == 1
     assert f"changes in {repo} are not recorded, so lost work could not be recovered: the edit history in" in told.out
+    assert f"make sure that you can write to the directory {location.top(box.env)}/" in told.out
+    os.remove(location.top(box.env))
+    until(lambda: "are not recorded" not in box.synapse("doctor").out)
 
 
 def test_a_worktree_without_the_guard_is_not_watched(box):
