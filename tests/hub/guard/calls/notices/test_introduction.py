@@ -87,3 +87,12 @@ def test_a_neighbours_whole_request_is_told_once_before_a_push_could_publish_its
     box.done("git", "config", "synapse.guard.showTask", "false")
     assert "Now the tax" not in second.start_session(source="compact").told
     assert not any(agent["request"] for agent in box.synapse("status", "--json").json()["agents"])
+
+
+def test_the_line_for_a_commit_works_on_a_branch_without_an_upstream(box, repo):
+    first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    first.event("UserPromptSubmit", prompt="work")
+    told = second.event("UserPromptSubmit", prompt="work too").told
+    (line,) = (line for line in told.splitlines() if "TESTS" in line)
+    second.append("src/a.py")
+    assert second.run(line.replace("TESTS", "true")).status == 0
