@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from synapse_git.base import files, texts
 from synapse_git.history.lines.writers import YOU
-from synapse_git.history.storage import activity, location, turns
+from synapse_git.history.storage import activity, landed_files, location, makers, turns
 from synapse_git.history.storage.activity import Action, Activity
 from synapse_git.history.storage.store import Store
 from synapse_git.landing.model import results
@@ -30,6 +30,7 @@ class Kind(StrEnum):
     LANDING = "landing"
     PUSH = "push"
     FAILED_LANDING = "failed_landing"
+    STALE_WRITE = "stale_write"
 
 
 class Happening(NamedTuple):
@@ -52,6 +53,7 @@ def read(env: Mapping[str, str], common_dir: str, reader: Reader) -> list[Happen
     if location.exists(folder):
         with closing(Store(folder)) as store:
             happenings += [*_turns(store), *_commits(store, common_dir, reader), *_activities(store, reader)]
+            happenings += _stale_writes(store, reader)
     return sorted(happenings)
 
 
@@ -83,6 +85,12 @@ def _activities(store: Store, reader: Reader) -> Iterator[Happening]:
         yield Happening(done.at, Kind(done.action), reader.name(done.actor), describe(done, reader))
 
 
+def _stale_writes(store: Store, reader: Reader) -> Iterator[Happening]:
+    for revert in landed_files.all_reverts(store):
+        state = "They are back" if revert.is_mended else "See: synapse-git recover"
+        yield Happening(revert.at, Kind.STALE_WRITE, reader.name(revert.writer.name), f"{revert.deed}. {state}")
+
+
 def describe(done: Activity, reader: Reader) -> str:
     """Say what was done, as the rest of a sentence that begins with the actor."""
     if done.action is Action.RECOVERY and not done.writer:
@@ -99,15 +107,20 @@ def describe(done: Activity, reader: Reader) -> str:
 
 def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happening]:
     """Those that the hub saw being made. A copy by a rebase is not told again."""
-    made = []
+    made, tentative = [], []
     for commit, raw in store.facts("commit").items():
         with suppress(ValueError, LookupError, TypeError):  # an earlier release may have stored no time
             fact = json.loads(raw)
             made.append((float(fact["at"]), commit, str(fact.get("name") or fact["agent"])))
+            if fact.get("is_tentative"):
+                tentative.append(commit)
+    discarded = makers.discarded(common_dir, tentative)
     made = sorted(made)[-_MAX_COMMITS:]
     descriptions = _describe(common_dir, tuple(commit for _, commit, _ in made)) if made else {}
     told = set()
     for at, commit, agent in made:
+        if commit in discarded:
+            continue
         if (description := descriptions.get(commit)) and description not in told:
             told.add(description)
             subject = texts.said(description.partition(" ")[2])

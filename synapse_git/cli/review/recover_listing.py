@@ -81,11 +81,30 @@ def _replaced_lines(opened: Opened, reader: Reader) -> Section:
     return Section("replaced", documents, lines)
 
 
+def _stale_writes(opened: Opened, reader: Reader) -> Section:
+    lines, documents = ["Landed lines that were taken out again, newest first:"], []
+    for root, revert in opened.archive.stale_writes() if opened.archive else ():
+        fix = revert.way_back(root)
+        lines += [f"  {moment(revert.at)}  {reader.name(revert.writer.name)} {revert.deed}", f"    {fix}"]
+        documents.append(
+            {
+                "path": repo_paths.to_wire(revert.landed.path),
+                "worktree": repo_paths.to_wire(root),
+                "at": revert.at,
+                "by": revert.writer.name,
+                "commit": revert.landed.new,
+                "fix": fix,
+            }
+        )
+    return Section("stale_writes", documents, lines)
+
+
 def list_lost(context: Context) -> None:
     """Print all sections, and then what the history does not cover."""
     with history_at(context, ".") as opened:
         sections = [
             _lost_files(opened),
+            _stale_writes(opened, Reader.of(context)),
             _lost_commits(opened),
             _removed_worktrees(opened),
             _set_aside(opened),

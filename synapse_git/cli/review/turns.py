@@ -164,6 +164,9 @@ def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> li
     restarts = _first_turns_of_later_sessions(work.store, {summary.turn.agent for summary in summaries})
     undone = UndoneTurns(work.store, work.tree, since)
     made = makers.commits_since(work.store, since)
+    tentative = [commit for commit, maker in made.items() if maker.is_tentative]
+    for commit in makers.discarded(work.tree.git_dir, tentative):
+        del made[commit]
     activities = sorted(activity.read(work.store), key=lambda event: event.at)
     rows = []
     for summary in summaries:

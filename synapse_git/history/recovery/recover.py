@@ -21,7 +21,7 @@ from synapse_git.history.recovery import beside, databases, moments
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.write_back import replacer_for, write_back
-from synapse_git.history.storage import legacy_versions, selection, versions, worktree_tips
+from synapse_git.history.storage import landed_files, legacy_versions, selection, versions, worktree_tips
 from synapse_git.history.storage.records import UNDO_CALL, Entry
 from synapse_git.history.storage.replacing import Replacer
 from synapse_git.history.storage.store import FileSet, HistoryError, Store
@@ -417,8 +417,18 @@ class Archive:
                     outcome.failed.append(Failure(version, str(error)))
         return outcome
 
+    def stale_writes(self) -> Iterator[tuple[str, landed_files.Revert]]:
+        """Yield the writes after which landed lines are still missing, newest first, each with its worktree's root."""
+        for revert in landed_files.unmended_reverts(self.store):
+            root = self.store.root_of(revert.landed.worktree)
+            if os.path.isdir(root):
+                yield root, revert
+
     def _why_nothing(self, root: str, path: str) -> str:
         name = repo_paths.show(path or root)
+        for place, revert in self.stale_writes():
+            if place == root and repo_paths.covers(path, revert.landed.path):
+                return f"a write took out {revert.what}. Git has them. {revert.way_back(root)}"
         if self.versions(root, path):
             return f"no loss of {name} is on record, so it is left as it is. Saved versions: {_listing(path)}"
         return f"no copy of {name} is kept. See what was lost: synapse-git recover"

@@ -42,16 +42,23 @@ class Revert(msgspec.Struct, frozen=True):
     """A write that has taken the landed lines out.
 
     ``applies``: the landing's patch fitted the file afterwards; None until that was tried.
+    ``is_mended``: the lines are back.
     """
 
     landed: LandedFile
     writer: Writer
     at: float
     applies: bool | None = None
+    is_mended: bool = False
 
     @property
     def what(self) -> str:
         return f"the lines that had landed in {repo_paths.show(self.landed.path)} with {self.landed.new[:7]}"
+
+    @property
+    def deed(self) -> str:
+        """The rest of a sentence that begins with the writer."""
+        return f"took out {self.what}, perhaps by writing an older copy"
 
     def way_back(self, root: str) -> str:
         """A sentence that ends with a command, which works in any directory."""
@@ -74,22 +81,42 @@ def of_file(store: Store, worktree: int, path: str) -> list[LandedFile]:
 
 
 def watched(store: Store, worktree: int, path: str) -> list[LandedFile]:
-    """List the landings in one file that are so recent that a stale copy may still exist."""
-    return [landed for landed in of_file(store, worktree, path) if landed.at > time.time() - _WATCHED_S]
+    """List the landings in one file of which a stale copy may still exist, or whose lines are still to come back."""
+    found = []
+    for landed in of_file(store, worktree, path):
+        if landed.at > time.time() - _WATCHED_S or store.fact(_REVERTED, landed.key):
+            found.append(landed)
+    return found
 
 
 def put_revert(store: Store, revert: Revert) -> None:
     store.put_fact(_REVERTED, revert.landed.key, msgspec.json.encode(revert))
 
 
-def delete_revert(store: Store, landed: LandedFile) -> None:
+def mark_mended(store: Store, landed: LandedFile) -> None:
+    """Note that the landed lines are back. The revert moves to a key of its own, where the next cannot replace it."""
+    raw = store.fact(_REVERTED, landed.key)
+    if raw is None:
+        return
+    mended = msgspec.structs.replace(msgspec.json.decode(raw, type=Revert), is_mended=True)
+    store.put_fact(_REVERTED, f"{landed.key} {mended.at}", msgspec.json.encode(mended))
     store.put_fact(_REVERTED, landed.key, None)
+
+
+def all_reverts(store: Store) -> list[Revert]:
+    """List the reverts that the history still keeps, newest first."""
+    found = [msgspec.json.decode(raw, type=Revert) for raw in store.facts(_REVERTED).values()]
+    return sorted(found, key=lambda revert: revert.at, reverse=True)
+
+
+def unmended_reverts(store: Store) -> list[Revert]:
+    """List the reverts whose lines are not back, newest first."""
+    return [revert for revert in all_reverts(store) if not revert.is_mended]
 
 
 def reverts(store: Store) -> list[Revert]:
     """List the recent reverts whose lines are not back."""
-    stored = store.facts_since(_REVERTED, time.time() - _SHOWN_S)
-    return [msgspec.json.decode(raw, type=Revert) for raw in stored.values()]
+    return [revert for revert in unmended_reverts(store) if revert.at > time.time() - _SHOWN_S]
 
 
 def _key_prefix(worktree: int, name: bytes) -> str:

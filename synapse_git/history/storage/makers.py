@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from typing import Literal, NamedTuple, get_args
 
 from synapse_git.history.storage.store import Store
+from synapse_git.repo import git
 
 Kind = Literal["commit", "stash", "rebase"]
 
@@ -18,6 +20,7 @@ class Maker(NamedTuple):
     ``passed_to``: the key of the session that has taken over the maker's task, as in `Writer.passed_to`.
     ``originals``: for a commit that copies others, those in which its changes were first made. It is among them itself,
     unless it was only rebased.
+    ``is_tentative``: `land` has made the commit in a temporary worktree, so it may never have reached a branch.
     """
 
     agent: str
@@ -27,6 +30,7 @@ class Maker(NamedTuple):
     has_persons_work: bool = False
     passed_to: str = ""
     originals: tuple[str, ...] = ()
+    is_tentative: bool = False
 
 
 def record(store: Store, kind: Kind, key: str, maker: Maker) -> None:
@@ -59,6 +63,14 @@ def commits_since(store: Store, since: float) -> dict[str, Maker]:
         if maker.at >= since:  # a fact is written again when its maker is renamed
             made.append((commit, maker))
     return dict(sorted(made, key=lambda pair: pair[1].at))
+
+
+def discarded(git_dir: str, tentative: Sequence[str]) -> set[str]:
+    """Select the ``tentative`` commits that no branch has, and that no reflog remembers. Raises: CheckoutError."""
+    if not tentative:
+        return set()
+    listed = git.output(git_dir, "rev-list", "--ignore-missing", *tentative, "--not", "--branches", "--reflog", "--")
+    return set(listed.split()).intersection(tentative)
 
 
 def _encode(maker: Maker) -> bytes:

@@ -12,6 +12,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base.bounded import trim
 from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.makers import Kind, Maker
+from synapse_git.landing.stages import combine
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.sessions.registry import Sessions, top
@@ -65,6 +66,7 @@ class Authorship:
         """``name``: what its maker went by, for `log`. A person may have chosen one."""
         has_persons_work = self._mixed_on.get(here.git_dir) == old_head
         maker = Maker(agent, self._sessions.id_of(agent), time.time(), name, has_persons_work)
+        maker = maker._replace(is_tentative=combine.is_temporary(here.root))
         store = self._histories.of(here).store
         # A pick or an amend within the same second can give the very same commit again.
         if makers.of(store, "commit", commit) is None:

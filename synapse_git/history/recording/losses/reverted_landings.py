@@ -31,7 +31,7 @@ def note(store: Store, worktree: int, tree: WorkingTree, old_head: str, drafts: 
                 if _may_be_stale(tree, old_head, draft, landed):
                     landed_files.put_revert(store, Revert(landed, draft.cause.writer, time.time()))
             elif landed.lines.are_reverted(new, old):
-                landed_files.delete_revert(store, landed)
+                landed_files.mark_mended(store, landed)
 
 
 def _old_content(tree: WorkingTree, old_head: str, draft: Draft) -> bytes:
