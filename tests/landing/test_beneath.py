@@ -128,6 +128,13 @@ def test_a_stale_write_is_reported_until_the_printed_command_has_mended_it(proje
     (project.root / "n").write_text(stale + "more\nsaved\n")
     assert "A save took out the lines that had landed in n" in agent.run("true").told
     assert "you took out the lines that had landed in n" in project.sh("synapse-git status")
+    by_agent, by_person = (line for line in project.sh("synapse-git log").splitlines() if "had landed" in line)
+    assert f"{agent.name} took out" in by_agent and "They are back" in by_agent
+    assert "you took out" in by_person and "synapse-git recover" in by_person
+    way_back = project.sh("synapse-git recover").partition("Bring them back: ")[2].splitlines()[0]
+    assert way_back in project.box.synapse("recover", "n", cwd=project.root).text
+    project.sh("git checkout -q n")
+    assert project.box.synapse("recover", "--json", cwd=project.root).json()["stale_writes"] == []
 
 
 @pytest.mark.parametrize(
@@ -181,6 +188,24 @@ def test_nobody_is_asked_about_a_landing_that_must_fail(project, agent):
     failed = agent.run("synapse-git land clash rival one", check=False)
     assert not failed.question
     assert failed.result.text.count("did not land") == 3, failed.text
+
+
+def test_all_and_pr_ask_only_if_some_branch_can_land(project, remote, agent):
+    project.branch("rival", "echo rival >src/a.py")
+    project.sh("git worktree add -q ../unused; echo unfinished >>../one/n")
+    project.sh("echo main >src/a.py; git commit -qm main src/a.py; git push -q")
+    for options in ("--all", "--pr one rival"):
+        failed = agent.run(f"synapse-git land {options}", check=False)
+        assert not failed.question
+        assert "it conflicts with" in failed.result.text and "has uncommitted work" in failed.result.text
+    for options in ("--all --pr", "mistyped", ""):
+        assert not agent.dry_run(f"synapse-git land {options}").question
+    project.sh("git -C ../one checkout -q n")
+    for options in ("--all", "--pr one rival", "--all --pr"):
+        assert agent.dry_run(f"synapse-git land {options}").question
+    remote.colleague("git revert --no-edit HEAD")
+    assert "needs the user's yes" in agent.run("synapse-git land --pr rival", check=False).result.text
+    assert remote.branches().keys() == {"main"}
 
 
 def test_tidy_keeps_a_worktree_only_for_the_turn_in_which_a_session_visits_it(project, agent):

@@ -81,6 +81,11 @@ def test_the_persons_edit_and_the_setting_need_an_approval_also_from_a_script(be
     assert "the user's uncommitted edits" in agent.dry_run("synapse-git land origin/main").question
     assert "the user's uncommitted edits" in agent.run("sh ../pull", check=False).text
     assert behind.at("main") != behind.at("origin/main")
+    agent.write("ours")
+    half_run = agent.run("git add ours && git commit -qm ours && sh ../pull", check=False)
+    assert "do not repeat all of it" in half_run.text
+    behind.sh("echo conflicting >n")
+    assert not agent.dry_run("synapse-git commit -m more && git fetch -q && synapse-git land origin/main").question
     agent.exit()
 
 
@@ -127,3 +132,18 @@ def test_a_rebase_conflict_that_was_resolved_in_the_advised_worktree_does_not_re
     assert behind.outcome("origin/main")["status"] == "landed"
     assert behind.at("main^") == behind.at("origin/main")
     assert behind.sh("cat n later") == "both\nlater"
+
+
+def test_a_merge_that_was_made_again_because_the_branch_moved_is_listed_once(behind):
+    behind.commit("echo ours >ours")
+    move = "git update-ref refs/heads/main $(git commit-tree -p main -m meanwhile main^{tree})"
+    hook(behind, ".git/hooks/pre-merge-commit", f'rm "$0"; {move}')
+    agent = working(behind)
+    agent.run("synapse-git land origin/main")
+    assert behind.sh("git log -1 --format=%s main^") == "meanwhile"
+    (turn,) = json.loads(behind.sh(f"synapse-git turns {agent.name} --json"))["turns"]
+    assert turn["commits"] == [behind.at("main")]
+    (logged,) = (line for line in behind.sh("synapse-git log").splitlines() if "Merge branch" in line)
+    assert turn["commits"][0][:7] in logged
+    assert "No loss" in behind.sh("synapse-git recover")
+    agent.exit()

@@ -9,6 +9,7 @@ from synapse_git.agents import agent_names, consent, pending_calls, process_call
 from synapse_git.agents.consent import Stake, Topic
 from synapse_git.base.errors import Refused
 from synapse_git.client.hub_actors import HubActors
+from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded
@@ -42,7 +43,7 @@ def require_for_pull(invocation: Invocation, reason: str, ids: tuple[str, ...]) 
     call = process_calls.own(caller.hub, caller.agent)
     stake = Stake(landing_question.text("synapse-git land", reason), Topic.BRANCH, ids=ids)
     if not pending_calls.has_yes(caller.hub, call, stake):
-        fix = pending_calls.refuse_running(caller.hub, call, [stake])
+        fix = pending_calls.refuse_step(caller.hub, call, [stake])
         raise Refused(
             {"reason": "NOT_AUTHORISED", "detail": f"this landing needs the user's yes: {reason}", "fix": fix}
         )
@@ -72,8 +73,8 @@ class LandingApproval:
             )
         if self._is_approved():
             return
-        if chosen and all(self._must_fail(branch, destinations) for branch in chosen):
-            return  # `check_branch` reports why
+        if not any(self._may_land(branch, destinations) for branch in meant):
+            return  # the landing reports why, and `check_branch` asks if that has changed
         raise self._refusal(permission.joined([reason, of_inherited]), meant, inherited)
 
     def check_branch(self, branch: Branch, main: Branch) -> None:
@@ -93,20 +94,29 @@ class LandingApproval:
             self._check_can_land(branch, main)
             raise self._refusal(reason, [branch], inherited, other_way)
 
-    def _must_fail(self, branch: Branch, destinations: Destinations) -> bool:
-        if self._request.pull_request:
+    def _may_land(self, branch: Branch, destinations: Destinations) -> bool:
+        """Could an approval help? For a pull request, this goes by the last fetch."""
+        try:
+            destination = destinations.plan(branch)
+        except NotLanded:
+            return self._request.pull_request  # the remote may know its base
+        main = destination.main()
+        if self._request.everything and branches.is_merged(self._here, branch, main):
             return False
         try:
-            self._check_can_land(branch, destinations.plan(branch).main())
+            self._check_can_land(branch, main)
+            destination.check_branch(branch)
         except NotLanded:
-            return True
-        return False
+            return False
+        return True
 
     def _check_can_land(self, branch: Branch, main: Branch) -> None:
         """Raise NotLanded if an approval would not help."""
         from synapse_git.landing.stages import certain_failures  # loads pygit2
 
-        if not self._request.pull_request:
+        if self._request.pull_request:
+            certain_failures.check_pull_request(self._invocation, branch, main)
+        else:
             certain_failures.check(self._invocation, branch, main)
 
     def _reason(self, chosen: Sequence[Branch], agent: permission.Applicant) -> str:

@@ -35,6 +35,15 @@ def check(invocation: Invocation, branch: Branch, main: Branch) -> None:
         checks.check_main(invocation, main, incoming, people_in(invocation, branch.root), branch.commit, base)
 
 
+def check_pull_request(invocation: Invocation, branch: Branch, main: Branch) -> None:
+    """Raise the NotLanded at which proposing ``branch`` for the remote's ``main`` would end. This changes nothing."""
+    here = invocation.checkout
+    checks.check_finished(invocation, branch, state.read(here), by_pr=True)
+    if _plain_base(here, branch, main) and (paths := _conflicts(here, branch, main)):
+        # The branch may be somebody else's and pushed, so the advice must not rewrite it.
+        raise combine.conflict(here, branch, main, combine.Method.MERGE_MAIN, paths)
+
+
 def is_blocked(there: Checkout, branch: Branch, main: Branch) -> bool:
     """Do files or commits stop the landing? This is `check` for the hub, which knows the claims by itself.
 

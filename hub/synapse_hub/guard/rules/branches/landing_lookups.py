@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 
 from synapse_git.base.claim_kinds import ClaimKind
@@ -32,7 +32,15 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
         return
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
     request = permission.Request(effect.everything, effect.into, by_pr)
-    chosen = _chosen(here, directory, effect, request)
+    is_foreseeable = not any(map(_may_clear_the_way, scene.earlier))
+    try:
+        chosen = _chosen(here, directory, effect, request)
+    except UsageError:
+        if is_foreseeable or (name and _is_remote(here, name)):
+            return  # `land` says what is wrong with its words
+        chosen = []
+    if is_foreseeable and by_pr and not remotes.names(here.common_dir):
+        return
     agent = _applicant(scene, here)
     of_request = permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
     meant = permission.meant_branches(here, request, chosen)
@@ -40,8 +48,8 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
     base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
     of_inherited, inherited = permission.against_inherited(here, meant if is_base_known else (), base_of, agent)
     if reason := permission.joined([of_request, of_inherited]):
-        is_foreseeable = bool(chosen) and is_base_known and not by_pr
-        if is_foreseeable and all(_must_fail(scene, here, branch, base_of) for branch in chosen):
+        are_all_known = is_base_known and (effect.everything or bool(chosen)) and None not in effect.names
+        if is_foreseeable and are_all_known and not _may_any_land(scene, here, request, effect.base, meant):
             return
         tips = {branch.name: branch.commit for branch in meant}
         ids = landing_question.ids(request.way, tips.values(), inherited)
@@ -55,24 +63,40 @@ def _pulled(scene: Scene, here: Checkout, local: Branch) -> Iterator[Landing]:
         plan = pull_plan.make(here, local, agent)
     except NotLanded:
         return
-    if plan is None or _must_fail(scene, here, plan.fetched, lambda _: local):
+    # Earlier steps do not count: the usual ones commit the agent's own lines and fetch, which seldom clears the way.
+    if plan is None or _is_blocked(scene, here, plan.fetched, local):
         return
     if question := pull_plan.question(here, plan, agent):
         yield Landing(question.reason, "", question.ids)
 
 
-def _must_fail(scene: Scene, here: Checkout, branch: Branch, base_of: Callable[[Branch], Branch]) -> bool:
-    """Would an approval not help? `land` then says why. If this is wrong, it asks by itself."""
-    if any(map(_may_clear_the_way, scene.earlier)):
-        return False
+def _may_any_land(
+    scene: Scene, here: Checkout, request: permission.Request, into: str, meant: Sequence[Branch]
+) -> bool:
+    """Could an approval help? If not, `land` says why. If this is wrong, `land` asks by itself."""
+    base_of = _remote_base if request.pull_request else _local_base
+    for branch in meant:
+        try:
+            main = base_of(here, into, branch)
+            if request.everything and branches.is_merged(here, branch, main):
+                continue
+            if not _is_blocked(scene, here, branch, main):
+                return True
+        except NotLanded:
+            if request.pull_request:  # the remote may know its base
+                return True
+        except CheckoutError:
+            return True
+    return False
+
+
+def _is_blocked(scene: Scene, here: Checkout, branch: Branch, main: Branch) -> bool:
+    """Do files, commits or claims keep ``branch`` from ``main``? False if that is not clear."""
     try:
-        main = base_of(branch)
         there = scene.checkout(main.root) if main.root else here
         if there is None or certain_failures.is_blocked(there, branch, main):
             return True
         return bool(main.root) and _has_typed_claim(scene, there, certain_failures.incoming_paths(here, branch, main))
-    except NotLanded:
-        return True
     except CheckoutError:
         return False
 
@@ -92,6 +116,7 @@ def _has_typed_claim(scene: Scene, there: Checkout, paths: Sequence[str]) -> boo
 
 
 def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.Request) -> list[Branch]:
+    """Find the branches that the words name. Raises: UsageError, if one of them names none."""
     if effect.everything:
         return []
     known = branches.read(here)
@@ -101,7 +126,7 @@ def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.R
         chosen = [selection.named(known, name, directory) for name in effect.names if name is not None]
         if not effect.names:
             chosen = [known[selection.own_branch(here, known, main)]]
-    except (UsageError, CheckoutError):
+    except CheckoutError:
         return []
     return chosen
 
