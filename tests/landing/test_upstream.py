@@ -147,3 +147,11 @@ def test_a_merge_that_was_made_again_because_the_branch_moved_is_listed_once(beh
     assert turn["commits"][0][:7] in logged
     assert "No loss" in behind.sh("synapse-git recover")
     agent.exit()
+
+
+def test_it_stops_like_git_at_an_unsigned_commit_and_at_hidden_edits(behind):
+    behind.sh("echo mine >>n; git config merge.verifySignatures true")
+    assert "no trusted signature" in behind.outcome("origin/main")["detail"]
+    behind.sh("git config merge.verifySignatures false; git update-index --assume-unchanged NEWS; printf - >NEWS")
+    assert behind.outcome("origin/main")["status"] == "failed"
+    assert behind.sh("head -1 n; cat NEWS") == "1\n-"

@@ -120,6 +120,7 @@ class LocalMain:
         if self._is_rebased(candidate):
             message = f"pull --rebase (finish): {main.ref} onto {candidate.branch.commit}"
         else:
+            move_beneath.check_signature(steps, main, candidate.branch.commit)
             message = f"merge {candidate.commit}: Fast-forward"
         if not move_beneath.move(steps, main, candidate.commit, edited, message):
             return False

@@ -34,6 +34,11 @@ _CHECK_OUT = """
 export GIT_INDEX_FILE="$index"
 git -c core.hooksPath=/dev/null read-tree -m -u --no-recurse-submodules "$old" "$new"
 """
+# Unlike `verify-commit`, a merge asks for marginal trust by default.
+_VERIFY = """
+[ "$(git config --bool merge.verifySignatures)" = true ] || exit 0
+git -c gpg.minTrustLevel="$(git config --default marginal gpg.minTrustLevel)" verify-commit "$tip"
+"""
 # `git hook run` needs Git 2.36.
 _AFTER_MOVE = """
 git update-ref ORIG_HEAD "$old"
@@ -63,6 +68,14 @@ def move(steps: Steps, main: Branch, new: str, edited: Sequence[str], message: s
                 raise failure from None
         attempt += 1
         time.sleep(_RETRY_S)
+
+
+def check_signature(steps: Steps, main: Branch, tip: str) -> None:
+    """Raise NotLanded if ``merge.verifySignatures`` would keep Git from merging the commit ``tip``."""
+    done = steps.run(main.root, _VERIFY, tip=tip)
+    if not done.ok:
+        detail = f"merge.verifySignatures is set, and {tip[:7]} has no trusted signature"
+        raise NotLanded(Reason.GIT, detail, "Have it signed with a trusted key, then land again", output=done.errors)
 
 
 def run_post_merge(steps: Steps, main: Branch) -> None:
