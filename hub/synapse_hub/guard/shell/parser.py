@@ -30,7 +30,7 @@ from synapse_hub.guard.shell.model.command import Command, FileChange, Order, To
 from synapse_hub.guard.shell.model.disk import Disk, OutOfTime
 from synapse_hub.guard.shell.model.limits import Budget, Limit
 from synapse_hub.guard.shell.output import find, listings, text_filters
-from synapse_hub.guard.shell.output.outputs import Output, output_of
+from synapse_hub.guard.shell.output.outputs import Output, found_after_move, output_of
 from synapse_hub.guard.shell.processes import process_listings
 
 __all__ = ["Command", "TooComplex", "read"]
@@ -42,6 +42,7 @@ _MAX_TYPED_COMMANDS = 100
 _MAX_TYPED_WORDS = 200
 _MAX_STAGES = 3 * MAX_COMMAND_STEPS
 _READ_LOOP = re.compile(r"while\s+(?P<whole>IFS=\s+)?read\s+(-r\s+)?(?P<names>\w+( +\w+)*)\s*[;\n]\s*do\s")
+_DELETING_PROGRAM = re.compile(r"\b(rm|unlink|rimraf|trash|shred|truncate)\b")
 _GREPS = ("grep", "egrep")
 _BRANCHES = ("elif_clause", "else_clause", "case_item")
 _CONSTANT_CONDITIONS = {"true": True, ":": True, "false": False}
@@ -60,7 +61,8 @@ def read(line: str, directory: str, *, asks_git: bool = False) -> list[Command]:
     if len(line) > MAX_COMMAND_CHARACTERS:
         raise TooComplex(f"the command has more than {MAX_COMMAND_CHARACTERS:,} characters. Split it")
     budget = Budget()
-    found = _Line(asks_git, budget, Disk(budget), lists_processes=asks_git and "kill" in line)
+    may_delete = bool(_DELETING_PROGRAM.search(line))
+    found = _Line(asks_git, budget, Disk(budget), lists_processes=asks_git and "kill" in line, may_delete=may_delete)
     try:
         _Shell(found, Scope(directory, {"HOME": (os.path.expanduser("~"),)}), 0).run_to_exit(line)
     except RecursionError:
@@ -100,6 +102,7 @@ class _Line:
     budget: Budget
     disk: Disk
     lists_processes: bool
+    may_delete: bool
     commands: list[Command] = field(default_factory=list)
     patterns: set[str] = field(default_factory=set)
     outlines: Outlines = field(default_factory=Outlines)
@@ -618,6 +621,10 @@ class _Shell:
         """What the command at ``position`` in the line prints."""
         command = self._line.commands[position]
         text = output_of(command.words, command.directory, self._disk, stdin)
+        if text is None and self._line.may_delete:
+            text = found_after_move(command.words, command.directory, self._disk)
+            if text:  # an unknown command stands for what is done to the files that may be there too
+                self._add([None], command.directory, {})
         if text is None and self._line.lists_processes:
             text = process_listings.output_of(command, self._line.commands[:position])
         self.budget.spend(characters=len(text or ""))

@@ -10,7 +10,7 @@ import os
 from collections.abc import Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 
-from synapse_git.base import repo_paths
+from synapse_git.base import layout, repo_paths
 from synapse_git.repo import git
 from synapse_hub.guard.rules.files.git_dir_lookups import unlinked
 from synapse_hub.guard.rules.model.scene import Scene
@@ -31,11 +31,24 @@ def deleted_later(scene: Scene, move: Removes, files: Iterable[str]) -> set[str]
     is_staged = scene.current.name == "git mv"
     for step in later:
         for effect in step.effects:
-            is_staged |= isinstance(effect, Stages)
+            is_staged |= isinstance(effect, Stages) and _may_stage(step, effect, unlinked(move.new_names))
             if isinstance(effect, Cleans) and not is_staged:
                 _delete(places, [*_cleaned(step, effect, unlinked(move.new_names))])
             _follow(places, step, effect)
     return {file for file, left in places.items() if not left}
+
+
+def _may_stage(step: Step, stages: Stages, new_names: Sequence[str]) -> bool:
+    """May the step add one of the untracked ``new_names`` to the index, where ``git clean`` spares it?"""
+    if not stages.pathspecs:
+        return True
+    for spec in stages.pathspecs if stages.new_files else ():
+        if spec.startswith(":") or glob.has_magic(spec):
+            return True
+        path = os.path.realpath(joined(step.directory, spec))
+        if any(repo_paths.covers(path, name) or repo_paths.covers(name, path) for name in new_names):
+            return True
+    return False
 
 
 def _follow(places: _Places, step: Step, effect: Effect) -> None:
@@ -97,17 +110,23 @@ def _match(operand: str, place: str) -> str:
 
 
 def _cleaned(step: Step, clean: Cleans, new_names: Sequence[str]) -> Iterator[str]:
-    """Those of the untracked ``new_names`` that a ``git clean`` may take."""
-    if not os.path.isdir(step.directory):
+    """Those of the untracked ``new_names`` that a ``git clean`` may take, or the parts of them that it names."""
+    if not step.directory:
         return
     directory = os.path.realpath(step.directory)
+    existing = next(filter(os.path.isdir, layout.upwards(directory)), "/")
     separator = clean.arguments.index("--")
     options, specs = clean.arguments[:separator], clean.arguments[separator + 1 :]
     excluded = [option.removeprefix("--exclude=") for option in options if option.startswith("--exclude=")]
     for name in new_names:
         if any(fnmatchcase(os.path.basename(name), pattern.strip("/")) for pattern in excluded):
             continue
-        if any(_match(joined(directory, spec), name) for spec in specs or (".",)):
-            is_ignored = bool(git.output(directory, "check-ignore", "--no-index", "--", name, ok=(0, 1, 128)))
+        paths = [joined(directory, spec) for spec in specs or (".",)]
+        if any(_match(path, name) for path in paths):
+            taken = [name]
+        else:
+            taken = [path for path in paths if repo_paths.covers(name, path)]
+        for path in taken:
+            is_ignored = bool(git.output(existing, "check-ignore", "--no-index", "--", path, ok=(0, 1, 128)))
             if "-x" in options or is_ignored == ("-X" in options):
-                yield name
+                yield path

@@ -24,6 +24,8 @@ CURL_VALUED = "o A b c C d D e E F H K m r T u U w x X y Y z output output-dir"
 
 def changes_of(words: list[Word], directory: str, disk: Disk, patterns: frozenset[str]) -> tuple[FileChange, ...]:
     """What the program does to files. ``disk`` learns of those that it makes."""
+    if words[:2] == ["git", "mv"]:
+        _note_git_move(words[2:], directory, disk)
     rule = PROGRAMS.get(program_of(words))
     if rule is None or "--help" in words[1:2]:
         return ()
@@ -37,6 +39,13 @@ def changes_of(words: list[Word], directory: str, disk: Disk, patterns: frozense
     return recorded(found, disk)
 
 
+def _note_git_move(words: list[Word], directory: str, disk: Disk) -> None:
+    """Let a later search find the files. The move itself is judged with Git's other verbs."""
+    for change in copies.move(words, directory, disk):
+        if change.path and change.moved_to:
+            disk.add_move(change.moved_to, change.path)
+
+
 def recorded(changes: Iterable[FileChange], disk: Disk) -> tuple[FileChange, ...]:
     """Tell ``disk`` of the changes. A replaced file counts as edited if it has a backup or is its own source."""
     found: dict[FileChange, None] = {}
@@ -47,6 +56,8 @@ def recorded(changes: Iterable[FileChange], disk: Disk) -> tuple[FileChange, ...
             disk.uncertain = True
         elif change.kind == "removes":
             disk.remove(change.path)
+            if change.moved_to:
+                disk.moved.add(change.moved_to)
         else:
             origins = disk.made_from.get(change.source, frozenset())
             disk.add(change.path, directory=bool(change.source) and disk.is_directory(change.source))

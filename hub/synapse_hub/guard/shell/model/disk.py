@@ -29,7 +29,7 @@ class Disk:
     ``uncertain``: an earlier command may have made files that are not known. ``made_from``: for a file that the line
     writes, the files that its content is derived from. ``new_checkouts``: the tops of checkouts that the line makes.
     ``originals``: for those of ``synapse-git new``, the checkouts that they are made from. ``starts``: the
-    revisions at which they begin.
+    revisions at which they begin. ``moved``: the new paths of what the line moves.
     """
 
     def __init__(self, budget: Budget) -> None:
@@ -37,6 +37,7 @@ class Disk:
         self.uncertain = False
         self.made_from: dict[str, frozenset[str]] = {}
         self._copies: dict[str, str] = {}
+        self.moved = set[str]()
         self._backups: dict[str, str] = {}
         self.new_checkouts: tuple[str, ...] = ()
         self.originals: dict[str, str] = {}
@@ -64,6 +65,14 @@ class Disk:
 
     def add_copy(self, path: str, source: str) -> None:
         self._copies[path] = self.before_line(source)
+
+    def add_move(self, path: str, source: str) -> None:
+        self.add_copy(path, source)
+        self.moved.add(path)
+
+    def is_moved(self, path: str) -> bool:
+        """Does the line move something to ``path``, or to a directory above it?"""
+        return not self.moved.isdisjoint(_upwards(path))
 
     def before_line(self, path: str) -> str:
         """Find the present place of what the line moves or copies to the new ``path``. Any other path stays."""

@@ -15,9 +15,10 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from synapse_git.base import repo_paths
 from synapse_hub.guard.shell.launchers.wrappers import for_each
 from synapse_hub.guard.shell.model import regex
-from synapse_hub.guard.shell.model.command import Word
+from synapse_hub.guard.shell.model.command import Word, joined
 from synapse_hub.guard.shell.model.disk import Disk, OutOfTime
 from synapse_hub.guard.shell.model.limits import Limit
 
@@ -93,7 +94,7 @@ def search(words: list[Word]) -> Search:
 
 def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
     """The paths as ``find`` prints them. A None among them stands for those that are not known. Raises: TooComplex."""
-    if asked.query is None or not os.path.isdir(directory):
+    if asked.query is None or not os.path.isdir(disk.before_line(directory)):
         return [None]
     paths: list[Word] = []
     try:
@@ -143,6 +144,7 @@ class _Query:
                     is_complete = False  # the line may put more there
             with suppress(OSError, ValueError):
                 waiting.append(_Entry(start, full, stat.S_IFMT(os.lstat(full).st_mode), 0))
+            waiting += self._moved_below(start)
         while waiting:
             self._disk.check_time()
             entry = waiting.popleft()
@@ -156,6 +158,20 @@ class _Query:
                     waiting += _children(entry)
         if not is_complete:
             raise _Unsupported
+
+    def _moved_below(self, start: str) -> Iterator[_Entry]:
+        """Find what the line moves into ``start`` from elsewhere. Raises: OutOfTime."""
+        top = joined(self._directory, start)
+        for new in sorted(self._disk.moved):
+            self._disk.check_time()
+            if not new.startswith(f"{top}/"):
+                continue
+            present = self._disk.before_line(new)
+            inner = new.removeprefix(f"{top}/")
+            depth = inner.count("/") + 1
+            if depth <= self._depths["-maxdepth"] and not repo_paths.covers(top, present):
+                with suppress(OSError, ValueError):
+                    yield _Entry(os.path.join(start, inner), present, stat.S_IFMT(os.lstat(present).st_mode), depth)
 
     def _alternatives(self) -> _Test:
         branches: list[list[_Test]] = [[]]

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from synapse_git.repo import checkout
 from synapse_hub.guard.shell.language.expansion import unescaped
-from synapse_hub.guard.shell.model.command import Word, program_of
+from synapse_hub.guard.shell.model.command import Word, joined, program_of
 from synapse_hub.guard.shell.model.disk import Disk
 from synapse_hub.guard.shell.model.limits import Limit
 from synapse_hub.guard.shell.model.options import arguments
@@ -87,10 +87,26 @@ def _mktemp(words: list[str], directory: str, disk: Disk) -> Word:
     return f"{disk.add_temporary(path, directory=given.has('d', 'directory'))}\n" if path else None
 
 
+def found_after_move(words: list[Word], directory: str, disk: Disk) -> Word:
+    """Work out the known part of a ``find``'s output. None unless that has a file which the line has moved."""
+    if program_of(words) != "find" or not disk.moved:
+        return None
+    paths, end = _printed_paths(words, directory, disk)
+    known = [path for path in paths if path]
+    if not any(disk.is_moved(joined(directory, path)) for path in known):
+        return None
+    return "".join(path + end for path in known)
+
+
 def _find(words: list[Word], directory: str, disk: Disk) -> Word:
+    paths, end = _printed_paths(words, directory, disk)
+    return None if None in paths else "".join(f"{path}{end}" for path in paths)
+
+
+def _printed_paths(words: list[Word], directory: str, disk: Disk) -> tuple[list[Word], str]:
+    """List the paths that a ``find`` prints, as `find.found_by` does, with the character that ends each."""
     asked = find.search(words)
     if asked.actions not in ([], [["-print"]], [["-print0"]]):
-        return None
-    paths = find.found_by(asked, directory, disk)
+        return [None], ""
     end = "\0" if asked.actions == [["-print0"]] else "\n"
-    return None if None in paths else "".join(f"{path}{end}" for path in paths)
+    return find.found_by(asked, directory, disk), end

@@ -111,12 +111,21 @@ def test_what_is_moved_and_then_deleted_counts_as_deleted(box, repo):
             *("mv src old; rm old/a.py", "mkdir bin; mv src/a.py bin; rm -r bin", "git mv src old; git rm -rf old"),
             *("mv src old; git clean -fd", "mv src/a.py a.bak; echo new >a.bak"),
             *("mv src old; find old -delete", "mv src old; mv old older; find older/ -name '*.py' -exec rm {} +"),
+            *("mv src old; find old | xargs rm", "mv src old; make; find old -type f -print0 | xargs -0 rm"),
+            *("mv src old; all=$(find old -type f); rm $all", "git mv src old; find old | grep a.py | xargs rm"),
+            *("mv src old; git clean -fd old/a.py", "mv src old; cd old; git clean -fd"),
+            "mv src old; git add other.txt; git clean -fd",
+            *("mv src old; cd old; find . -delete", "mkdir bin; mv src bin; find bin -type f -delete"),
+            't=$(mktemp -d); mv src $t; find $t -type f | while read -r f; do rm "$f"; done',
         ],
         allow=[
             *("mv src old; make; mv old src; rm -rf old", "mv src old; rm old/b.py", "git mv src old; git clean -fd"),
             *("mv src old; mv old/a.py .; rm -r old", "mv src old; cp -r old new; rm -r old"),
             "mv src old; mkdir new; mv old/* new; rm -r old",
             *("mv src old; find old -name '*.pyc' -delete", "cp -r src old; find old -delete"),
+            *("mv src old; find old | grep b.py | xargs rm", "mv src old; find old -name '*.pyc' | xargs rm -f"),
+            *("mv src old; git clean -fd old/b.py", "mv src old; git add old; git clean -fd"),
+            "mkdir bin; mv src bin; find bin -maxdepth 1 -type f -delete",
         ],
     )
 
