@@ -28,14 +28,12 @@ _POLL_S = 0.05
 # Hooks that run one after another leave gaps of up to this length.
 _GAP_S = 0.3
 _LONGEST_S = 600.0
-# Hooks at these moments only decide or notify.
-_READ_ONLY = (Moment.BEFORE, Moment.QUESTION)
 
 
 def commands(event: AgentEvent, root: str, env: Mapping[str, str]) -> list[str]:
     """List the other commands that the user's and the project's settings have for this event."""
     program = PROGRAMS[event.harness]
-    if program.script or event.moment in _READ_ONLY:
+    if program.script or event.moment is Moment.QUESTION:  # its hooks only decide or notify
         return []
     paths = [program.users({**os.environ, **env})]
     paths += [f"{root}/{name}" for name in (program.project, program.untracked) if name]
