@@ -7,7 +7,7 @@ import os
 import re
 
 from synapse_git.base import layout
-from synapse_git.repo import checkout, git_config
+from synapse_git.repo import checkout, git, git_config
 from synapse_git.repo.checkout import Checkout
 
 KEY = "core.hookspath"
@@ -23,6 +23,28 @@ def settings(here: Checkout) -> list[git_config.Entry]:
 def has_only_guards_setting(here: Checkout) -> bool:
     """Is ``core.hooksPath`` set, and only by the guard? Raises: CheckoutError."""
     return git_config.cached(here.git_dir).last(KEY) is not None and not settings(here)
+
+
+def is_guards_value(here: Checkout, value: str) -> bool:
+    """Is it the guard's own directory, which ``git config core.hooksPath`` prints now? Raises: CheckoutError."""
+    printed = git_config.cached(here.git_dir).last(KEY)
+    return printed is not None and printed.value == value and bool(layout.stand_ins_owner(value))
+
+
+def local_value(here: Checkout) -> str:
+    """Read the value in the repository's own file, without its includes; '' for none. Raises: CheckoutError."""
+    return git.output(here.root, "config", "--local", "--get", KEY, ok=(0, 1))
+
+
+def restore_local_value(here: Checkout, previous: str) -> bool:
+    """Put ``previous`` back if the guard's directory was written over it. Was it? Raises: CheckoutError."""
+    if not is_guards_value(here, local_value(here)):
+        return False
+    if previous:
+        git.output(here.root, "config", "--local", "--replace-all", "core.hooksPath", previous)
+    else:
+        git.output(here.root, "config", "--local", "--unset-all", KEY)
+    return True
 
 
 def directory(here: Checkout, value: str | None) -> str:

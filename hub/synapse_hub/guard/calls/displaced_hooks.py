@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Mapping
 
+from synapse_git.base import texts
 from synapse_git.repo import config_places, git_config, project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
@@ -35,8 +36,8 @@ class DisplacedHooks:
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env
         self._tried_at: dict[str, float] = {}
-        # By agent and call: the checkouts in which that call may change core.hooksPath.
-        self._pinned: dict[tuple[str, str], list[Checkout]] = {}
+        # By agent and call: the checkouts in which that call may change core.hooksPath, each with its earlier value.
+        self._pinned: dict[tuple[str, str], dict[Checkout, str]] = {}
 
     def restore(self, here: Checkout) -> None:
         """Put the hooks back if they are displaced."""
@@ -49,7 +50,7 @@ class DisplacedHooks:
     def before_call(self, run: HookRun) -> None:
         """Pin the guard where the call changes ``core.hooksPath``, since it may commit next. Raises: Denied."""
         for here in dict.fromkeys(run.checkouts.with_new_hooks_path):
-            self._pinned.setdefault((run.agent, call_id(run.event)), []).append(here)
+            self._pinned.setdefault((run.agent, call_id(run.event)), {})[here] = project_hooks.local_value(here)
             ended = self._run_module(here, "synapse_hooks.pin_guard", here.root)
             if ended.returncode:
                 reason = f"the guard could not be kept for the new core.hooksPath: {ended.stderr.strip()}"
@@ -59,15 +60,23 @@ class DisplacedHooks:
         """Fit the guard to the value that such a call has left. Returns what to tell the agent."""
         # No hook reports the end of a declined call.
         is_turn_over = run.event.moment in (Moment.TURN_END, Moment.INTERRUPT, Moment.SUBAGENT_END, Moment.END)
-        ended: list[Checkout] = []
+        ended: dict[Checkout, str] = {}
         for agent, call in list(self._pinned):
             has_returned = run.event.moment is Moment.AFTER and call == call_id(run.event) and not run.event.background
             if agent == run.agent and (has_returned or is_turn_over):
-                ended += self._pinned.pop((agent, call), ())
-        for here in ended:
+                ended |= self._pinned.pop((agent, call), {})
+        notes = []
+        for here, previous in ended.items():
+            if os.path.isdir(here.root) and project_hooks.restore_local_value(here, previous) and previous:
+                notes.append(
+                    "synapse-git: That value of core.hooksPath is the guard's own directory. "
+                    f"The project's hooks still run from {texts.said(previous)}."
+                )
             log.info("core.hooksPath may have changed in %s: %s", here.root, self._install(here))
         is_unset = any(git_config.cached(here.git_dir).last(project_hooks.KEY) is None for here in ended)
-        return [_INSTALL_AGAIN] if is_unset and _INSTALLER.search(run.event.command) else []
+        if is_unset and _INSTALLER.search(run.event.command):
+            notes.append(_INSTALL_AGAIN)
+        return notes
 
     def _install(self, here: Checkout) -> str:
         ended = self._run_module(here, "synapse_git", "-C", here.root, "install")

@@ -5,9 +5,10 @@ from __future__ import annotations
 import filecmp
 import os
 from collections.abc import Iterator
+from dataclasses import replace
 
 from synapse_git.agents.consent import Stake
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import layout, repo_paths, texts
 from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Fact, Question, Setting
@@ -26,6 +27,12 @@ def changed(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:
         if effect.unsets and project_hooks.has_only_guards_setting(here):
             scene.checkouts.with_new_hooks_path.append(here)
         return
+    if effect.file == "local" and project_hooks.is_guards_value(here, effect.value or ""):
+        # This overwrites the project's value, which `DisplacedHooks` puts back. Until then it is as if unset.
+        if not any(step.effects for step in scene.later_steps()):
+            scene.checkouts.with_new_hooks_path.append(here)
+            return
+        effect = replace(effect, value=None, unsets=True)
     if not is_known or not _keeps_guard(scene, here, effect):
         yield Setting(effect)
         return
@@ -38,6 +45,16 @@ def changed(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fact]:
         shown = ", ".join(texts.said(path.removeprefix(f"{here.root}/")) for path in stopped)
         question = f"git config would change core.hooksPath, so these hooks of the project would stop running: {shown}."
         yield Question(Stake(question, root=here.root, ids=tuple(f"hook {path}" for path in stopped)))
+
+
+def removes_guards_include(scene: Scene, here: Checkout, effect: Configures) -> bool:
+    """Does a `git config` remove all includes, while one of them leads Git to the guard's hooks?"""
+    if effect.key not in ("include", "include.path") or not effect.unsets or effect.file != "local":
+        return False
+    selects_by_value = any(str(word).startswith("--value") for word in scene.current.words)
+    if selects_by_value or not scene.current.words or str(scene.current.words[-1]).lower() != effect.key:
+        return False
+    return layout.includes_stand_ins(here.common_dir) or here in scene.checkouts.with_new_hooks_path
 
 
 def _keeps_guard(scene: Scene, here: Checkout, effect: Configures) -> bool:

@@ -188,5 +188,7 @@ def _configured(scene: Scene, here: Checkout, effect: Configures) -> Iterator[Fa
             yield Setting(effect, others=any(scene.at_work(here)))
     elif effect.key == "core.hookspath":
         yield from hooks_path_lookups.changed(scene, here, effect)
+    elif hooks_path_lookups.removes_guards_include(scene, here, effect):
+        yield Setting(replace(effect, key="core.hookspath"))  # that include sets it
     elif effect.value is None or effect.value != resolve.setting(here.root, effect.key):
         yield Setting(effect, linked=not os.path.samefile(here.git_dir, here.common_dir))

@@ -31,9 +31,26 @@ def test_the_guard_checks_a_commit_right_after_the_change(box, repo, agent):
     assert (box.home / "checked").exists()
     assert agent.dry_run("git config core.hooksPath .githooks").ok
     assert "stop running: .githooks/pre-commit" in agent.dry_run("git config --unset core.hooksPath").reason
+    assert "would bypass the guard" in agent.dry_run("git config --unset-all include.path").refusal
+    assert agent.dry_run("git config --unset include.path team.gitconfig").ok
     (repo / ".githooks/pre-commit").unlink()
     agent.run("git config --unset core.hooksPath")
     assert not box.git("config", "core.hooksPath").out
+
+
+def test_setting_the_printed_value_passes_and_keeps_the_projects_hooks(box, agent):
+    hook(box, ".githooks/pre-commit", f"touch {box.home}/checked")
+    box.done("git", "config", "core.hooksPath", ".githooks")
+    box.done("synapse-git", "install")
+    line = f"git config core.hooksPath '{box.done('git', 'config', 'core.hooksPath').strip()}'"
+    assert "stop running" in agent.dry_run(f"{line} && git commit --allow-empty -m x").reason
+
+    ran = agent.run('git config core.hooksPath "$(git config core.hooksPath)"')
+
+    assert "still run from .githooks" in ran.text
+    box.done("git", "commit", "--allow-empty", "-m", "x")
+    assert (box.home / "checked").exists()
+    assert agent.dry_run(line).decision == "allow"
 
 
 def test_the_hint_of_pre_commit_works_after_the_person_has_unset_the_path(box, agent):
@@ -53,6 +70,7 @@ def test_switching_hooks_off_is_final_and_replacing_one_asks(box, agent):
         "core.hooksPath /dev/null",
         "core.hooksPath ''",
         'core.hooksPath "$UNKNOWN"',
+        "core.hooksPath .githooks && git config --remove-section include",
         "--global core.hooksPath .githooks",
         "--file ~/hooks.gitconfig --unset core.hooksPath",
         "--worktree core.hooksPath .githooks && git commit -m x",
@@ -73,11 +91,18 @@ def test_the_advised_commit_leaves_nothing_staged_behind_a_formatter(box, agent)
     assert box.done("git", "status", "--porcelain").split() == ["??", "other.txt"]
 
 
-def test_what_an_agents_hook_writes_goes_into_its_commit(box, repo):
+@pytest.mark.parametrize(
+    ("event", "entry"),
+    [
+        ("SessionStart", {"hooks": [{"command": "sleep 1; echo installed >>src/a.py"}]}),
+        ("PreToolUse", {"matcher": "Write", "hooks": [{"command": "echo logged >>src/a.py"}]}),
+    ],
+)
+def test_what_an_agents_hook_writes_goes_into_its_commit(box, repo, event, entry):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     settings = box.home / ".claude/settings.json"
     document = json.loads(settings.read_text())
-    document["hooks"]["SessionStart"].append({"hooks": [{"command": "sleep 1; echo installed >>src/a.py"}]})
+    document["hooks"][event].append(entry)
     settings.write_text(json.dumps(document))
     box.write("earlier.txt", "by the person\n")
     box.done("synapse-git", "hub", "start")

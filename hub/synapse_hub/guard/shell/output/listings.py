@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from fnmatch import fnmatchcase
 
 from synapse_git.base import layout, repo_paths
-from synapse_git.repo import git, refs
+from synapse_git.repo import git, git_config, project_hooks, refs
 from synapse_hub.guard.shell.files.programs import git_verb, only_reads
 from synapse_hub.guard.shell.git.git_words import GitWords, invocation
 from synapse_hub.guard.shell.model.command import Command, Word, joined
@@ -186,6 +186,17 @@ def _rev_parse(words: GitWords, root: str) -> list[str] | None:
     return None
 
 
+# ---- settings ----
+
+
+def _hooks_path(words: GitWords, root: str) -> list[str] | None:
+    """Only the guard's own value is known: it overrides whatever the line sets."""
+    if [str(word).lower() for word in words.operands] not in ([project_hooks.KEY], ["get", project_hooks.KEY]):
+        return None
+    entry = git_config.cached(layout.git_dir_of(root)).last(project_hooks.KEY)
+    return [entry.value] if entry and layout.stand_ins_owner(entry.value) else None
+
+
 # ---- changed files ----
 
 
@@ -266,6 +277,7 @@ def _quoted(words: GitWords, paths: Iterable[str]) -> list[str]:
 # By verb: its function, and the options that it understands.
 _LISTINGS: dict[str, tuple[_Listing, set[str]]] = {
     "branch": (_branches, {*_BY_HISTORY, "format", "sort", "l", "list", "v", "verbose", "no-color", "show-current"}),
+    "config": (_hooks_path, {"get"}),
     "diff": (_diff, {"name-only", "cached", "staged", "diff-filter", "relative", "z"}),
     "for-each-ref": (_branches, {*_BY_HISTORY, "format", "sort"}),
     "ls-files": (_ls_files, {"m", "modified", "o", "others", "d", "deleted", "exclude-standard", "z"}),
