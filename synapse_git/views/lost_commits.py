@@ -31,6 +31,7 @@ class LostCommits(msgspec.Struct, frozen=True):
 
     ``owners``: who made the lost ``commits``, '' for the person. ``subject``: that of the newest one.
     ``approved``: the person said yes to it. Names are stored as bytes, since they need not be valid text.
+    ``is_tag``: `branch` is the name of a tag.
     """
 
     format: int
@@ -45,6 +46,11 @@ class LostCommits(msgspec.Struct, frozen=True):
     subject: str
     owners: tuple[str, ...]
     approved: bool
+    is_tag: bool = False
+
+    @property
+    def ref(self) -> str:
+        return f"refs/tags/{self.branch}" if self.is_tag else f"refs/heads/{self.branch}"
 
     @property
     def branch(self) -> str:
@@ -67,7 +73,10 @@ class LostCommits(msgspec.Struct, frozen=True):
         """What brings the commits back and keeps later ones, typed in ``directory``. Raises: CheckoutError."""
         root, tip = self.root, self.tip[:12]
         program = "git" if directory == root else f"git -C {texts.shell(root)}"
-        now = git.commit_id(root, f"refs/heads/{self.branch}")
+        now = git.commit_id(root, self.ref)
+        if self.is_tag:
+            name = f"{self.branch}-{tip}" if now else self.branch
+            return f"{program} tag --no-sign {texts.shell(name)} {tip}"
         if not now:
             name = self.branch if branch_refs.is_free(root, self.branch) else f"recovered-{tip}"
             return f"{program} branch {texts.shell(name)} {tip}"
@@ -84,7 +93,7 @@ class LostCommits(msgspec.Struct, frozen=True):
         commits = dropped_commits.unpushed(self.root, self.branch, self.tip)
         if not commits:
             return False
-        now = git.commit_id(self.root, f"refs/heads/{self.branch}")
+        now = git.commit_id(self.root, self.ref)
         return _lacks_content(self, tuple(commits), now, refs.branches_stamp(os.fsdecode(self.raw_repository)))
 
 

@@ -102,8 +102,8 @@ def _facts(scene: Scene, step: Step, effect: Effect) -> Iterator[Fact]:
             yield from landing_lookups.merged_by_hand(scene, here, effect)
         return
     match effect:
-        # `ForeseenCommits` judges a commit. `Keeps` and `Requires` only change the verdict on other effects.
-        case Unknown() | Commits() | Keeps() | Requires():
+        # `ForeseenCommits` judges a commit. `Requires` only changes the verdict on other effects.
+        case Unknown() | Commits() | Requires():
             pass
         case Writes(path):
             yield from git_dir_lookups.changed(scene, [path], removes=False)
@@ -159,6 +159,8 @@ def _in_checkout(  # noqa: C901 - one case for each effect
             yield from ref_lookups.replayed(scene, here, effect)
         case MovesBranch():
             yield from ref_lookups.branch_moved(scene, here, effect)
+        case Keeps():
+            yield from branch_drops.by_tag(scene, here, effect)
         case ForcePushes():
             yield from forced_pushes.pushed(scene, here, effect)
         case TakesStash():

@@ -28,6 +28,16 @@ def tips(common_dir: str) -> Mapping[str, str]:
     return _listed(common_dir, (refs.branches_stamp(common_dir), folders))
 
 
+def tags(root: str) -> dict[str, str]:
+    """Map each tag to the object that it marks."""
+    listed = git.output(root, "for-each-ref", "--format=%(refname:lstrip=2) %(objectname) %(*objectname)", "refs/tags")
+    marked = {}
+    for row in filter(None, listed.split("\n")):
+        name, direct, peeled = row.split(" ")
+        marked[name] = peeled or direct
+    return marked
+
+
 def reflog(root: str, branch: str) -> list[Entry]:
     """The latest entries, newest first. Empty for a branch that is deleted or has no reflog."""
     options = ("--walk-reflogs", "--ignore-missing", f"--max-count={_MAX_ENTRIES}", "-z")

@@ -162,7 +162,7 @@ def _lost_commits(loss: lost_commits.LostCommits) -> Loss:
         at=int(loss.at),
         by=loss.agent,
         of=[name or YOU for name in loss.owners],
-        paths=shown_paths([f"refs/heads/{loss.branch}"]),
+        paths=shown_paths([loss.ref]),
         total=1,
         fix=loss.way_back(),
     )

@@ -63,11 +63,16 @@ class _WatchedCommits:
         self._common_dir = common_dir
         self._commits = {commit.id for commit in fact.commits}
         self._is_remote = False
+        self._folder = "refs/heads"
         self._named_ref = ""
         if isinstance(fact, DroppedCommits):
             self._is_remote = bool(fact.remote)
-            folder = f"refs/remotes/{fact.remote}" if fact.remote else "refs/heads"
-            self._named_ref = f"{folder}/{fact.branch}"
+            name = fact.branch
+            if fact.remote:
+                self._folder, name = "refs/remotes", f"{fact.remote}/{fact.branch}"
+            elif fact.tag:
+                self._folder, name = "refs/tags", fact.tag
+            self._named_ref = f"{self._folder}/{name}"
         self._tips_before = self._tips()
         if self._named_ref in self._tips_before:
             self._tips_before = {self._named_ref: self._tips_before[self._named_ref]}
@@ -85,8 +90,7 @@ class _WatchedCommits:
         return taken
 
     def _tips(self) -> dict[str, str]:
-        folder = "refs/remotes" if self._is_remote else "refs/heads"
-        listed = git.output(self._common_dir, "for-each-ref", "--format=%(objectname) %(refname)", folder)
+        listed = git.output(self._common_dir, "for-each-ref", "--format=%(objectname) %(refname)", self._folder)
         tips = {}
         for line in listed.splitlines():
             commit, _, ref = line.partition(" ")

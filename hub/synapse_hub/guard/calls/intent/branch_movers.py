@@ -77,6 +77,11 @@ def may_move(intent: Intent) -> bool:
     return False
 
 
+def may_move_tags(intent: Intent) -> bool:
+    """Does the line itself have a command that can delete or replace a tag?"""
+    return not _moving_verbs(intent).isdisjoint(("tag", "update-ref", "refs")) or "--prune-tags" in intent.text
+
+
 def of_call(intent: Intent, directory: str) -> list[Mover]:
     """Also reads the shell scripts that the call runs. ``directory``: where it begins."""
     if not intent.commands:

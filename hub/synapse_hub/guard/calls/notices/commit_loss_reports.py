@@ -25,7 +25,7 @@ def report(guard: Guard, here: Checkout, loss: LostCommits, *, since: float) -> 
         agent=loss.agent,
         namespace=here.namespace(),
         worktree=here.tree(),
-        paths=tuple(repo_paths.paths_to_wire([f"refs/heads/{loss.branch}"])),
+        paths=tuple(repo_paths.paths_to_wire([loss.ref])),
         holders=(),
         paths_total=1,
         owners=loss.owners,
@@ -50,10 +50,11 @@ def word(notice: CommitsDropped) -> str:
     loss = notice.loss
     if not os.path.isdir(loss.raw_repository) or not loss.is_open():
         return ""
+    kind = "tag" if loss.is_tag else "branch"
     if loss.target:
-        what = f"The branch {texts.said(loss.branch)} was moved"
+        what = f"The {kind} {texts.said(loss.branch)} was moved"
     else:
-        what = f"The branch {texts.said(loss.branch)} was deleted"
+        what = f"The {kind} {texts.said(loss.branch)} was deleted"
     if not notice.by_reader:
         return f"synapse-git: {what} during a call of {loss.agent}, which dropped commits of yours. {loss.way_back()}"
     names = {"": "the user", loss.agent: "yours"}

@@ -1,4 +1,4 @@
-"""Compare the branches' tips around a call, and report the commits that it has dropped with their content."""
+"""Compare branches and tags around a call, and report the commits that it has dropped with their content."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import os
 import time
 from collections import deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
 
@@ -47,6 +47,7 @@ class BranchTips:
 
     ``began``, ``ended``: the call's times, in Unix seconds.
     ``published``: if the call ends a pull request, the pushed tips. The forge keeps them after their branch is gone.
+    ``tags``: the commit of each tag, if the call may change tags.
     """
 
     home: Checkout
@@ -57,6 +58,7 @@ class BranchTips:
     began: float
     ended: float = math.inf
     published: Sequence[str] = ()
+    tags: Mapping[str, str] = field(default_factory=dict)
 
     @cached_property
     def movers(self) -> list[Mover]:
@@ -70,6 +72,7 @@ class _Move(NamedTuple):
     tip: str
     target: str
     by_rebase: bool = False
+    is_tag: bool = False
 
 
 class MovedBranches:
@@ -86,8 +89,9 @@ class MovedBranches:
             if here.common_dir not in found:
                 tips, stash = branch_logs.tips(here.common_dir), refs.stash(here.common_dir)
                 published = _published(here, intent, tips)
+                tags = branch_logs.tags(here.root) if branch_movers.may_move_tags(intent) else {}
                 found[here.common_dir] = BranchTips(
-                    here, intent, tips, stash, call.stakes, time.time(), published=published
+                    here, intent, tips, stash, call.stakes, time.time(), published=published, tags=tags
                 )
         self._calls.extend(found.values())
         return list(found.values())
@@ -113,6 +117,32 @@ class MovedBranches:
             except CheckoutError as error:
                 log.warning("the move of %s in %s was not checked: %s", branch, home.root, error)
                 commit_loss_reports.report_unchecked(self._guard, author.name, branch, tip)
+        if before.tags:
+            self._check_tags(self._guard.scene(author, home), before, tips)
+
+    def _check_tags(self, scene: Scene, before: BranchTips, tips: Mapping[str, str]) -> None:
+        """Report each deleted or replaced tag that was the last ref with somebody else's work."""
+        home = before.home
+        tags = branch_logs.tags(home.root)
+        left = {tip: tag for tag, tip in before.tags.items() if tags.get(tag) != tip}
+        if not left:
+            return
+        remains = Remains(list(set(tips.values()) - set(before.tips.values())))
+        for unheld in dropped_commits.listed(home.root, *left, "--not", *dropped_commits.ALL_REFS):
+            if tag := left.get(unheld.id):
+                self._check_tag(scene, before, _Move(tag, unheld.id, tags.get(tag, ""), is_tag=True), remains)
+
+    def _check_tag(self, scene: Scene, before: BranchTips, move: _Move, remains: Remains) -> None:
+        home = before.home
+        commits = dropped_commits.listed(home.root, move.tip, "--not", *dropped_commits.ALL_REFS)
+        owners = commit_owners.of_dropped(scene, home, "", commits, dropped_commits.ALL_REFS)
+        lost = {}
+        for commit in dropped_commits.with_lost_content(home.root, commits, move.target, remains):
+            if owners[commit.id]:
+                lost[commit] = {owner.name for owner in owners[commit.id]}
+        if lost:
+            loss = _loss(scene.agent, home, move, lost, approved=self._were_shown(before, lost))
+            commit_loss_reports.report(self._guard, home, loss, since=before.began)
 
     def _moved_during_dialog(self, author: Author, before: BranchTips, tips: Mapping[str, str]) -> dict[str, str]:
         """The tips that others have committed since the question. The call has run from those."""
@@ -238,6 +268,7 @@ def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, set[str
         subject=texts.said(next(iter(lost)).subject, most=_MAX_SUBJECT_CHARACTERS),
         owners=tuple(sorted(set[str]().union(*lost.values()))),
         approved=approved,
+        is_tag=move.is_tag,
     )
 
 

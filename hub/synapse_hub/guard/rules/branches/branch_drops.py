@@ -1,4 +1,4 @@
-"""Find the others' commits that a step drops from a local branch, and whose changes are nowhere else.
+"""Find the others' commits that a step drops from a local branch or a tag, and whose changes are nowhere else.
 
 All functions may raise `CheckoutError`.
 """
@@ -20,7 +20,7 @@ from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import Owner
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.model.tips import Tip
-from synapse_hub.guard.shell.model.effects import CutsOut, Rewrites
+from synapse_hub.guard.shell.model.effects import CutsOut, Keeps, Rewrites
 
 
 def by_reset(scene: Scene, here: Checkout, line: LineRefs, target: Tip) -> Iterator[Fact]:
@@ -46,18 +46,39 @@ def by_move(
     line = scene.refs(here)
     holders = [*target.contents, *line.holders(without=[LOCAL + name for name in (branch, *also_moved)])]
     present_name = line.present_name(branch) or branch
-    contents = line.find(LOCAL + branch).contents
-    lost = {}
-    for tip in contents:
-        commits = dropped_commits.listed(here.root, tip, "--not", *holders)
-        owners = commit_owners.of_dropped(scene, here, present_name, commits, holders)
-        if not any(owners.values()):
-            continue
-        merge_targets = set(rev_lists.integration_tips(line, tip, target.commit)).difference(contents)
-        if not merged_branches.is_merged(here.root, tip, merge_targets):
-            lost.update(owners)
+    lost = _unmerged(scene, here, present_name, line.find(LOCAL + branch), target, holders)
     for fact in _facts(here, present_name, lost):
         yield replace(fact, is_deletion=not target.commit)
+
+
+def by_tag(scene: Scene, here: Checkout, effect: Keeps) -> Iterator[DroppedCommits]:
+    """Judge the deletion of a tag, or its forced move."""
+    if not effect.dropped_tag:
+        return
+    line = scene.refs(here)
+    old, target = line.ref(effect.ref), line.find(effect.revision)
+    if not old:
+        return
+    going = [other.ref for other in scene.current.effects if isinstance(other, Keeps)]
+    holders = [*target.contents, *line.holders(without=going)]
+    for fact in _facts(here, "", _unmerged(scene, here, "", old, target, holders)):
+        yield replace(fact, tag=effect.dropped_tag, tip=old.commit)
+
+
+def _unmerged(
+    scene: Scene, here: Checkout, branch: str, old: Tip, target: Tip, holders: Sequence[str]
+) -> dict[str, frozenset[Owner]]:
+    """Find who loses each commit when a ref goes from ``old`` to ``target``. ``branch``: '' for a tag."""
+    lost = {}
+    for tip in old.contents:
+        commits = dropped_commits.listed(here.root, tip, "--not", *holders)
+        owners = commit_owners.of_dropped(scene, here, branch, commits, holders)
+        if not any(owners.values()):
+            continue
+        merge_targets = set(rev_lists.integration_tips(scene.refs(here), tip, target.commit)).difference(old.contents)
+        if not merged_branches.is_merged(here.root, tip, merge_targets):
+            lost.update(owners)
+    return lost
 
 
 def by_cut(scene: Scene, here: Checkout, effect: CutsOut) -> Iterator[Fact]:

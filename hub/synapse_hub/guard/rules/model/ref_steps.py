@@ -71,6 +71,8 @@ class RefSteps:
                 refs.set_ref(ref, refs.ref(ref), may_be_deleted=True)
             case Keeps(revision, ref) if self._creates(step, ref):
                 refs.set_ref(ref, refs.find(revision))
+            case Keeps(_, ref, forced=True):
+                refs.set_ref(ref, refs.ref(ref), may_be_deleted=True)
             case MovesBranch(branch, to):
                 refs.set_ref(LOCAL + refs.spelled_out(branch), refs.find(to) if to else None)
             case MovesHead("rename", old, new):

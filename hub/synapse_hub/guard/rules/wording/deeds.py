@@ -193,6 +193,8 @@ def _of_dropped_commits(dropped: DroppedCommits, harms: Sequence[Harm]) -> Deed:
         thing += f" from {texts.said(remote)}/{branch}"
     elif branch:
         thing += f" from {branch}"
+    elif dropped.tag:
+        thing += f" from the tag {texts.said(dropped.tag)}"
     ids = shown_ids.of_dropped(dropped, commits)
     return Deed("drop", Degree.DISCARD, dropped.place.root, thing=thing, ids=ids, topic=Topic.BRANCH)
 

@@ -317,6 +317,8 @@ def _dropped_commits(command: str, dropped: DroppedCommits, harms: Sequence[Harm
         reason = f"{command} would remove commits from {remote}/{branch} that were never fetched."
     elif dropped.remote:
         reason = f"{command} would remove {count} from {remote}/{branch}: {listed}"
+    elif dropped.tag:
+        reason = f"{command} would drop {count} from the tag {texts.said(dropped.tag)} that no branch has: {listed}"
     elif dropped.branch:
         reason = f"{command} would drop {count} from {branch} that no other branch has: {listed}"
     else:

@@ -487,7 +487,7 @@ def _tag(words: GitWords) -> Effects:
         for name in filter(None, words.operands):
             yield Keeps("", f"refs/tags/{name}")
     elif words.operands and words.options <= {"a", "m", "message", "f", "force"}:
-        yield Keeps(words.revision(1) or "HEAD", f"refs/tags/{words.revision(0)}")
+        yield Keeps(words.revision(1) or "HEAD", f"refs/tags/{words.revision(0)}", words.has("f", "force"))
 
 
 def _update_ref(words: GitWords) -> Effects:
@@ -550,6 +550,8 @@ def _set_ref(ref: str, to: str) -> Effects:
         yield Rewinds(to or UNKNOWN_REVISION)
     elif ref.startswith("refs/heads/"):
         yield MovesBranch(ref.removeprefix("refs/heads/"), to, unchecked=True)
+    elif ref.startswith("refs/tags/"):
+        yield Keeps(to, ref, forced=True)
     elif not ref.startswith("refs/"):
         yield Unknown(may_discard=True)
 

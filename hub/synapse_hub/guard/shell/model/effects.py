@@ -245,11 +245,20 @@ class Requires:
 class Keeps:
     """The branch or tag with the full name ``ref`` holds on to ``revision``.
 
-    Without a revision it is deleted, in a way that needs no verdict: it is a tag, or Git checks that it is merged.
+    Without a revision it is deleted. A branch needs no verdict then, since Git checks that it is merged.
+    ``forced``: it replaces a tag of that name.
     """
 
     revision: str
     ref: str
+    forced: bool = False
+
+    @property
+    def dropped_tag(self) -> str:
+        """The name of the tag that it deletes or replaces; '' for none."""
+        if self.ref.startswith("refs/tags/") and (self.forced or not self.revision):
+            return self.ref.removeprefix("refs/tags/")
+        return ""
 
 
 @dataclass(frozen=True)
@@ -438,6 +447,7 @@ InCheckout: TypeAlias = (
     | ForgetsMerge
     | GivesUp
     | MovesBranch
+    | Keeps
     | ForcePushes
     | Pushes
     | Configures
@@ -449,7 +459,7 @@ Unsettled: TypeAlias = (
 )
 """`rules.commands.resolve` replaces these with others."""
 Effect: TypeAlias = (
-    InCheckout | Unsettled | Writes | Removes | Commits | Requires | Keeps | Signals | Administers | Lands | Unknown
+    InCheckout | Unsettled | Writes | Removes | Commits | Requires | Signals | Administers | Lands | Unknown
 )
 
 
