@@ -84,6 +84,7 @@ def test_the_persons_edit_and_the_setting_need_an_approval_also_from_a_script(be
     agent.write("ours")
     half_run = agent.run("git add ours && git commit -qm ours && sh ../pull", check=False)
     assert "do not repeat all of it" in half_run.text
+    assert "Merge branch" not in behind.sh("synapse-git log")
     behind.sh("echo conflicting >n")
     assert not agent.dry_run("synapse-git commit -m more && git fetch -q && synapse-git land origin/main").question
     agent.exit()

@@ -87,7 +87,7 @@ def question(here: Checkout, plan: PullPlan, agent: Applicant) -> Question | Non
     paths = _edited_by_person(here, uncommitted_files.in_the_way(here.root, incoming), agent)
     if paths:
         names = texts.few([*map(repo_paths.show, paths)], 10)
-        reasons.append(f"{plan.fetched.shown} changes {names}, where the user's uncommitted edits would stay on top")
+        reasons.append(f"that merges {plan.fetched.shown} into {names}, keeping the user's uncommitted edits there")
     if not reasons:
         return None
     ids = (*landing_question.ids("pull"), *(f"land beneath {repo_paths.show(path)}" for path in paths))
