@@ -108,6 +108,18 @@ def test_no_worker_outlives_a_failure_or_a_killed_supervisor(place):
     until(lambda: not processes.is_running(worker.pid, ""))
 
 
+def test_a_killed_supervisor_gives_its_status_also_if_the_hub_notices_first(place):
+    with running(place, "-t", "killed", "src") as (process, command):
+        process.send_signal(signal.SIGSTOP)
+        try:
+            psutil.Process(command).parent().kill()
+            # The hub would do this itself, after some seconds.
+            place.done("synapse-git", "release", "-t", "killed", "--force", "--reason", "its process is gone")
+        finally:
+            process.send_signal(signal.SIGCONT)
+        assert process.wait(30) == 137
+
+
 def test_an_interrupted_run_is_unfinished_and_ctrl_c_reaches_its_shell(place):
     graceful = "trap 'synapse-git checkpoint --data half; exit 0' TERM; sleep 60 & echo $$; wait"
     with running(place, "-t", "job", "src", first=graceful) as (process, _):
