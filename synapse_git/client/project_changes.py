@@ -25,10 +25,11 @@ class CurrentProject:
     ``shares``: its claims count in all worktrees. ``is_remote``: another machine grants them.
     """
 
-    def __init__(self, caller: Caller, say: Callable[[str], None]) -> None:
+    def __init__(self, caller: Caller, say: Callable[[str], None], namespace: str = "") -> None:
+        """``namespace``: the one to start from, if the command has read it already."""
         self._caller = caller
         self._say = say
-        self.namespace = caller.checkout.namespace()
+        self.namespace = namespace or caller.checkout.namespace()
         self.shares = caller.checkout.shares()
         self.is_remote = caller.checkout.owned_elsewhere()
 
