@@ -55,8 +55,8 @@ class TurnEnds:
         self._succession = succession
         self._claim_ends = claim_ends
         self._working: dict[str, _Activity] = _running_turns(sessions)
-        # By session: what it last said to run in the background.
-        self._background: dict[str, Sequence[BackgroundTask]] = {}
+        # By session and PID: what that process last said to run in the background.
+        self._background: dict[str, dict[int, Sequence[BackgroundTask]]] = {}
         # By session: until when a logged interrupt is that of another terminal.
         self._foreign_interrupts: dict[str, float] = {}
         self._failed_prompts_lock = threading.Lock()
@@ -98,10 +98,10 @@ class TurnEnds:
         if not event.subagent and not goes_on:
             self._turns.answered(agent, event, run.home)
         if event.left_running is not None:  # no hook reports the end of a subagent that the person has stopped
-            subagents = self._sessions.subagents_of(agent)
-            self._finish([name for name in subagents if not self._may_be_among(name, event.left_running)], run.home)
-        if event.left_running == ():
-            self._calls.forget_jobs(agent)
+            tasks, subagents = self._background_tasks(top(agent)), self._sessions.subagents_of(agent)
+            self._finish([name for name in subagents if not self._may_be_among(name, tasks)], run.home)
+            if not tasks:
+                self._calls.forget_jobs(agent)
         if run.home:
             self._claim_ends.clean_up(agent, run.home)
 
@@ -225,16 +225,27 @@ class TurnEnds:
         self._calls.abandon(run.agent)
         self._calls.sweeps.restore_if_given_up(run.agent, run.home)
         if run.event.left_running is not None:
-            self._background[top(run.agent)] = run.event.left_running
-            trim(self._background, _MAX_AGENTS)
+            self._note_background(top(run.agent), run.event.process, run.event.left_running)
+
+    def _note_background(self, session: str, pid: int, tasks: Sequence[BackgroundTask]) -> None:
+        """Store what one process has left running. It knows nothing of the tasks in the session's other terminals."""
+        actor = self._sessions.get(session)
+        terminals = dict(actor.running_processes()) if actor and actor.other_processes else {}
+        known = self._background.get(session, {})
+        kept = {other: known[other] for other in terminals if other in known}
+        self._background[session] = kept | {pid: tasks}
+        trim(self._background, _MAX_AGENTS)
+
+    def _background_tasks(self, session: str) -> list[BackgroundTask]:
+        return [task for tasks in self._background.get(session, {}).values() for task in tasks]
 
     def _in_foreground(self, session: str) -> list[str]:
         """The subagents that an interrupt of ``session`` ends: nothing shows that they run in the background."""
-        tasks, subagents = self._background.get(session, ()), self._sessions.subagents_of(session)
+        tasks, subagents = self._background_tasks(session), self._sessions.subagents_of(session)
         return [name for name in subagents if not self._logs_no_interrupt(name) and not self._may_be_among(name, tasks)]
 
     def _may_be_teammate(self, subagent: str) -> bool:
-        has_team = TaskKind.TEAMMATE in _kinds(self._background.get(top(subagent), ()))
+        has_team = TaskKind.TEAMMATE in _kinds(self._background_tasks(top(subagent)))
         return has_team or teammates.has_own_process(self._sessions, subagent)
 
     def _may_be_among(self, subagent: str, tasks: Sequence[BackgroundTask]) -> bool:

@@ -51,3 +51,16 @@ def test_a_turn_ends_with_its_process_and_the_session_with_the_last(box, first):
     until(lambda: HubActors(box.env).is_idle(name))
     second.end_session()
     assert HubActors(box.env).state(name) is ActorState.ENDED
+
+
+def test_a_second_terminals_turn_leaves_the_firsts_teammate_working(box, first):
+    first.write("src/b.py", agent_id="axena-1")
+    first.event("Stop", background_tasks=[{"id": "t1", "type": "teammate", "status": "running"}])
+    second = continued(first)
+    for _ in range(2):
+        second.event("UserPromptSubmit", prompt="how far are you?")
+        second.event("Stop", background_tasks=[])
+    assert not HubActors(box.env).is_idle(first.name)
+    first.event("UserPromptSubmit", prompt="stop the team")
+    first.event("Stop", background_tasks=[])
+    assert HubActors(box.env).is_idle(first.name)
