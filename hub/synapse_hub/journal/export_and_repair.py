@@ -18,7 +18,7 @@ import msgspec
 from synapse_git.base import files
 from synapse_hub.core.events import IncarnationStarted
 from synapse_hub.core.state import State, apply
-from synapse_hub.journal import json_lines_export
+from synapse_hub.journal import json_lines_export, restore_notices
 from synapse_hub.journal.formats import NewerFormat
 from synapse_hub.journal.journal import ID_FILE, JournalBroken, Mark, MarkFile, checked
 from synapse_hub.journal.rows_and_snapshots import GENESIS, Record, Snapshot, UnknownEvent, restore, seal
@@ -239,11 +239,15 @@ def restart(directory: str, source: str) -> dict[str, Any]:
     same = mark if mark and (mark.epoch or not theirs) else theirs
     known_id = same.hub_id if same else _kept_id(directory)
     row = _first_row(found, mark, theirs, os.path.basename(source))
-    _build(path + ".fresh", found, row)
+    restored, new_rows = apply(found.state, row.event()), [row]
+    for notice in restore_notices.for_lost_claims(own.state, restored):
+        row = seal(notice, row.seq + 1, row.incarnation, "import", row.hash)
+        new_rows.append(row)
+    _build(path + ".fresh", found, new_rows)
     kept = _keep(directory)
     # Write the mark first. After a crash here the old journal is behind its mark, so the hub refuses it.
     file = MarkFile(os.path.join(directory, "journal.mark"))
-    turn, epoch = mark.turn + 1 if mark else 0, apply(found.state, row.event()).epoch
+    turn, epoch = mark.turn + 1 if mark else 0, restored.epoch
     file.write(Mark(known_id or uuid.uuid4().hex, row.incarnation, row.seq, epoch, row.hash.hex(), turn))
     file.close()
     for suffix in ("-wal", "-shm"):
@@ -335,12 +339,12 @@ def _kept_id(directory: str) -> str:
     return found if found.isalnum() else ""
 
 
-def _build(path: str, found: Intact, last: Record) -> None:
+def _build(path: str, found: Intact, new_rows: list[Record]) -> None:
     _remove(path)
     store = SqliteStore(path)
     if found.base:
         store.save_snapshot(found.base)
-    store.append([*found.rows, last])
+    store.append([*found.rows, *new_rows])
     store.close()
     sync_file(path)
 
