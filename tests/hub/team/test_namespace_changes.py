@@ -230,6 +230,31 @@ def test_a_shared_claim_or_name_that_the_team_holds_already_ends_with_a_notice(h
     assert holders(b, TYPED) == {"plain": "ana", "shared": "dan", "name": "dan"}
 
 
+@pytest.mark.parametrize(("before", "after"), [("repository", "worktree"), ("worktree", "repository")])
+def test_claims_outlast_a_change_of_the_teams_exclusion(hosts, before, after):
+    a, b, _ = hosts
+    assert join(b, *found(a, "--exclusion", before)).code == 0
+    for host in (a, b):
+        host.done("synapse-git", "claim", host.name, agent="ana")
+    changed = a.synapse("team", "init", NAMESPACE, "--exclusion", after, "--json")
+    assert join(b, changed.json()["url"], changed.json()["token"]).code == 0
+    assert [holders(host, {host.name: [host.name]}) for host in (a, b)] == [{"a": "ana"}, {"b": "ana"}]
+    assert "must join again" in changed.err
+
+
+def test_a_restore_tells_the_holders_of_newer_claims(box, repo, tmp_path):
+    for task in ("kept", "widened"):
+        box.done("synapse-git", "claim", task, "-t", task, agent="ana")
+    box.done("synapse-git", "hub", "export", tmp_path / "backup.db")
+    box.done("synapse-git", "claim", "docs", "--add", "-t", "widened", agent="ana")
+    box.done("synapse-git", "claim", "src", "-t", "newer", agent="ana")
+    box.stop_hub()
+    box.done("synapse-git", "hub", "import", tmp_path / "backup.db")
+    box.done("synapse-git", "hub", "verify")
+    inbox = box.done("synapse-git", "inbox", agent="ana")
+    assert "task newer" in inbox and "task widened" in inbox and "task kept" not in inbox
+
+
 def test_a_clone_that_changes_project_leaves_the_claims_of_another_clone(box):
     stays, goes = box.init("stays"), box.init("goes")
     for clone in (stays, goes):

@@ -43,6 +43,24 @@ def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | 
     return outcome if isinstance(outcome, Refusal) else None
 
 
+def refusal_by_other_tree(services: Services, command: TakeClaim, typed_in: str) -> Refusal | None:
+    """Check a team's claim against those from its checkout that predate a change of the team's `exclusion`.
+
+    They are in another tree, so the grant does not see them.
+    """
+    worktree = command.worktree or typed_in
+    if command.paths is None or command.worktree is None or not worktree.startswith("wt:"):
+        return None
+    granted, unseen = services.claims.state().claims, []
+    for part in services.claims.in_worktree(worktree):
+        claim = granted.get(part.key, part)
+        is_probed = claim.worktree == worktree and claim.key in services.hub.state.claims
+        if claim.namespace == command.namespace and claim.worktree != command.worktree and not is_probed:
+            unseen.append(part)
+    outcome = decide_probe(_state_of(unseen), replace(command, worktree=worktree), services.hub.now())
+    return outcome if isinstance(outcome, Refusal) else None
+
+
 def refusal_of_handoff(services: Services, command: HandOff) -> Refusal | None:
     """Refuse a handoff after which two agents would hold one path in a checkout."""
     for worktree in services.claims.worktrees():
