@@ -76,7 +76,9 @@ def test_the_persons_edit_and_the_setting_need_an_approval_also_from_a_script(be
     agent = working(behind)
     assert not agent.dry_run("synapse-git land origin/main").question
     behind.sh("git config synapse.land.agents ask")
-    assert "set to ask" in agent.dry_run("synapse-git land origin/main").question
+    question = agent.dry_run("synapse-git land origin/main").question
+    assert "set to ask" in question
+    assert "would land origin/main" in behind.sh(question.partition("To only try it:")[2])
     behind.sh("git config synapse.land.agents allow; echo mine >>n; echo 'synapse-git land origin/main' >../pull")
     assert "the user's uncommitted edits" in agent.dry_run("synapse-git land origin/main").question
     assert "the user's uncommitted edits" in agent.run("sh ../pull", check=False).text

@@ -53,7 +53,16 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
             return
         tips = {branch.name: branch.commit for branch in meant}
         ids = landing_question.ids(request.way, tips.values(), inherited)
-        yield Landing(reason, landing_question.about_tips(here, tips), ids)
+        yield Landing(reason, landing_question.about_tips(here, tips), ids, arguments=_arguments(effect))
+
+
+def _arguments(effect: Lands) -> tuple[str, ...]:
+    words = ["--all"] if effect.everything else []
+    if effect.pull_request is not None:
+        words.append("--pr" if effect.pull_request else "--no-pr")
+    if effect.into:
+        words += ["--into", effect.base or "BRANCH"]
+    return (*words, *(name or "BRANCH" for name in effect.names))
 
 
 def _pulled(scene: Scene, here: Checkout, local: Branch) -> Iterator[Landing]:
@@ -67,7 +76,7 @@ def _pulled(scene: Scene, here: Checkout, local: Branch) -> Iterator[Landing]:
     if plan is None or _is_blocked(scene, here, plan.fetched, local):
         return
     if question := pull_plan.question(here, plan, agent):
-        yield Landing(question.reason, "", question.ids)
+        yield Landing(question.reason, "", question.ids, arguments=(plan.fetched.name,))
 
 
 def _may_any_land(

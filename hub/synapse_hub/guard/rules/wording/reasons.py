@@ -101,7 +101,8 @@ def of(objection: Objection, reader: Reader) -> Explanation:  # noqa: C901 - one
         case RemovedRepositories() | RemovedFolders():
             return fixed_reasons.unrecoverable(command, fact)
         case Landing(reason, tips, by_hand=by_hand):
-            ways = () if by_hand else ("To only try it:  synapse-git land --dry-run",)
+            dry_run = " ".join(["synapse-git land --dry-run", *map(texts.shell, fact.arguments)])
+            ways = () if by_hand else (f"To only try it:  {dry_run}",)
             return Explanation(landing_question.text(command, reason, tips), ways)
         case ForcedPermanentBranch(branch):
             shown = texts.said(branch)
