@@ -21,11 +21,15 @@ _IN_BRACES = rb"\{(?:%b|[\w$\s,:\x80-\xff])*+\}" % _COMMENT
 _PATH = rb"""['"](?P<module>[^'"\n]+)['"]"""
 # Members of a required module, and calls with at most a string, as in `require('debug')('app')`.
 _ACCESS = rb"""(?:\.[\w$]+|\((?:'[^'\n]*'|"[^"\n]*")?\))*+"""
+# One link of a chain such as `var a = require('a'), b = require('b')`.
+_LINK = rb"(?P<name>[\w$]+) *= *require\(%b\)(?P<kind>%b)" % (_PATH, _ACCESS)
+_UNNAMED_LINK = rb"""[\w$]+ *= *require\(['"][^'"\n]+['"]\)%b""" % _ACCESS
 _FORMS = {
     "from": rb"from +(?P<module>[\w.]+) +import *(?P<names>\*|%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES,
     "java": rb"import +(?P<kind>static +)?(?P<names>[\w$.*]+)(?=;)",
     "python": rb"import +(?P<names>[\w.]+(?: +as +\w+)?(?: *, *[\w.]+(?: +as +\w+)?)*)",
     "es": rb"import *(?P<kind>type +)?(?P<names>[\w$*, ]*(?:%b)?)\s*from *%b(?: with \{.*\})?" % (_IN_BRACES, _PATH),
+    "chain": rb"\w+ +(?P<names>%b(?:\s*+,\s*+%b)++)(?!\s*,)" % (_UNNAMED_LINK, _UNNAMED_LINK),
     "require": rb"\w+ +(?P<names>[\w$]+|%b) *=\s*require\(%b\)(?P<kind>%b)" % (_IN_BRACES, _PATH, _ACCESS),
     "rust": rb"(?P<kind>pub(?:\([\w ]+\))? +)?use +(?P<names>(?:%b|[\w\s,:*{}])++)(?=;)" % _COMMENT,
     "go": rb'import *(?P<names>%b|(?:[\w.]+ +)?"[^"\n]+")' % _IN_PARENTHESES,
@@ -106,6 +110,11 @@ def words(text: bytes) -> set[bytes]:
 
 
 def _entries(form: str, statement: re.Match[bytes], offset: int) -> Iterator[tuple[Imported, Spelling]]:
+    if form == "chain":
+        for link in re.compile(_LINK).finditer(statement.string, *statement.span("names")):
+            entry = Imported(link["module"], link["name"], link["name"], link["kind"])
+            yield entry, Spelling(link.start() - offset, link.end() - offset, b"")
+        return
     parts = statement.groupdict(b"")
     groups: list[bytes] = []
     for token in re.compile(_TOKEN).finditer(statement.string, *statement.span("names")):
@@ -187,7 +196,10 @@ def _removed(text: bytes, start: int, end: int) -> bytes:
         if not rest_of_line[1]:  # the list has no trailing comma
             above = above.rstrip(b", \\")
         return above + after[rest_of_line.end() :]
-    if comma := re.search(rb", *\Z", before):
+    follows_keyword = before.strip() in line_matching.DECLARATIONS
+    if follows_keyword and (comma := re.match(rb"\s*,\s*", after)):
+        return before + after[comma.end() :]
+    if comma := re.search(rb"(?:(?<=\))\s+)?, *\Z", before):  # a chain may have its commas at the start of a line
         return before[: comma.start()] + after
     if comma := re.match(rb" *, *", after):
         return before + after[comma.end() :]

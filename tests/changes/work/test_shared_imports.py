@@ -35,6 +35,16 @@ NEEDED = {
     "default.js": ("A+import fs, { a } from 'fs';|x;|B+fs.f();", "import fs from 'fs';|x;|fs.f();"),
     "named.jsx": ("A+import R, { A, B } from 'r'|x;|B+<B />", "import { B } from 'r'|x;|<B />"),
     "require.js": ("A+const { a, b: c } = require('m');|x;|B+c();", "const { b: c } = require('m');|x;|c();"),
+    "chain.js": ("A+var a = require('a'), b = require('b');|x;|B+b()", "var b = require('b');|x;|b()"),
+    "chain_end.js": ("A+var a = require('a'),|A+  b = require('b').c;|x;|B+b()", "var b = require('b').c;|x;|b()"),
+    "chain_longer.js": (
+        "A-var a = require('a');|A+var a = require('a'),|A+  b = require('b'),|A+  c = require('c');|x;|B+b()",
+        "var a = require('a'),|  b = require('b');|x;|b()",
+    ),
+    "comma_first.js": (
+        "var a = require('a')|A+  , b = require('b')|A+  , c = require('c')|x;|B+c()",
+        "var a = require('a')|  , c = require('c')|x;|c()",
+    ),
     "member.js": ("A+var join = require('path').join|x;|B+join()", "var join = require('path').join|x;|join()"),
     "type.ts": ("A+import {|A+ type A,|A+ B|A+} from 'm';|x;|B+let y: A;", "import {| type A|} from 'm';|x;|let y: A;"),
     "a.rs": ("A+use m::{a, n::{B, C}};|fn x() {}|B+fn y(b: B) {}", "use m::n::B;|fn x() {}|fn y(b: B) {}"),
@@ -89,6 +99,12 @@ EXTENDED = {
     "removed.py": ("from m import b, c", "from m import b", "from m import a, b", "from m import a, b, c"),
     "a.ts": ("import b from 'm'", "import b, {c} from 'm'", "import b, {a, c} from 'm'", "import b, {a} from 'm'"),
     "a.js": ("", "let {c} = require('m')", "let {c, a} = require('m')", "let {a} = require('m')"),
+    "chain.js": (
+        "var b = require('b');",
+        "var b = require('b'),|  c = require('c');",
+        "var b = require('b'),|  c = require('c'),|  a = require('a');",
+        "var b = require('b'),|  a = require('a');",
+    ),
     "a.rs": ("use m::b;", "use m::b::{self, c};", "use m::b::{self, a, c};", "use m::b::{self, a};"),
     "a.go": ("", 'import "c"', 'import (|\t"a"|\t"c"|)', 'import (|\t"a"|)'),
 }
