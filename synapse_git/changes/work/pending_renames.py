@@ -47,14 +47,27 @@ def _renames_by_others(lines: Sequence[Line], chosen: Chosen) -> list[TouchUp]:
 def _pending(touch_ups: Sequence[TouchUp], files: Sequence[OtherFile]) -> set[Swap]:
     changed_names = {renamers: _changed_names(renamers, files) for renamers in {one.by for one in touch_ups}}
     pending: set[Swap] = set()
-    for touch_up in touch_ups:
-        removed, added = changed_names[touch_up.by]
-        pending.update(swap for swap in touch_up.renames() if swap.old in removed and swap.new in added)
+    for renamers, (removed, added) in changed_names.items():
+        made: set[Swap] = set()
+        for touch_up in touch_ups:
+            if overlap(touch_up.by, renamers):
+                made.update(touch_up.renames())
+        pending |= _leading(made, removed, added)
     # A line goes back as a whole. So its other renames have to stay out of every line.
     by_line = [set(touch_up.renames()) for touch_up in touch_ups]
     while mixed := [swaps for swaps in by_line if swaps & pending and swaps - pending]:
         pending.update(*mixed)
     return pending
+
+
+def _leading(swaps: set[Swap], old_names: set[bytes], new_names: set[bytes]) -> set[Swap]:
+    """Select the swaps that lead from an old name to a new one, also by way of names that were given up again."""
+    starts, ends = set(old_names), set(new_names)
+    while further := {swap.new for swap in swaps if swap.old in starts} - starts:
+        starts |= further
+    while earlier := {swap.old for swap in swaps if swap.new in ends} - ends:
+        ends |= earlier
+    return {swap for swap in swaps if swap.old in starts and swap.new in ends}
 
 
 def _changed_names(writers: Writers, files: Sequence[OtherFile]) -> tuple[set[bytes], set[bytes]]:

@@ -120,3 +120,15 @@ def test_a_new_name_waits_as_a_keyword_an_override_a_fixture_or_a_property(box):
     box.write("user.js", "var newer = require('./utils').newer;\n")
     repo.record("ana")
     assert {tie.path for tie in plan(repo, "ana").ties} == {*cases, "user.js"}
+
+
+def test_a_name_that_is_renamed_twice_is_committed_as_it_was_written(box):
+    code = "def price(x):\n    return x\n\n\ndef one():\n    return price(1)\n"
+    repo = Recorded(box, {"m.py": code})
+    code += "\n\ndef two():\n    return price(2)\n"
+    repo.write("ana", "m.py", code)
+    for name in ("cost", "fee"):
+        repo.write("bob", "m.py", code.replace("price", name))
+    for writer, name in (("ana", "price"), ("bob", "fee")):
+        repo.synapse("commit", "-m", writer, "--of", writer)
+        assert repo.git("show", "HEAD:m.py") == code.replace("price", name)
