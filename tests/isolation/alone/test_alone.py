@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from synapse_git.isolation.alone import places
 from tests.changes.recorded import numbered
 from tests.support.box import PROGRAMS
@@ -149,6 +151,24 @@ def test_commit_says_whether_a_command_has_run_on_its_version(project):
     project.edit("ana", "long.txt", "line 6\n", "broken by ana\n")
     assert project.box.synapse("alone", "--of", "ana", "--", "false").code == 1
     assert "failed on these very files" in project.synapse("commit", "-m", "three", "--of", "ana")
+
+
+@pytest.mark.parametrize("path", ["long.txt", "other.txt"])
+def test_a_commit_of_whole_files_names_what_others_have_committed_since_the_run(project, path):
+    project.edit("ana", "long.txt", "line 2\n", "by ana\n")
+    project.run("ben", f"echo by ben >>{path}")
+    project.alone("true", "--of", "ana")
+    project.synapse("commit", "-m", "ben", "--of", "ben")
+    assert f"other commits have changed {path} since `alone`" in project.synapse("commit", "-m", "ana", "--of", "ana")
+    project.write("ana", "later.txt", "another task\n")
+    assert "untested" not in project.synapse("commit", "-m", "later", "--of", "ana")
+
+
+def test_tested_work_may_go_in_as_two_commits(project):
+    project.run("ana", "echo 1 >one.txt; echo 2 >two.txt")
+    project.alone("true", "--of", "ana")
+    for path in ("one.txt", "two.txt"):
+        assert "untested" not in project.synapse("commit", "-m", path, "--of", "ana", "--", path)
 
 
 def test_one_missing_function_gives_one_note(project):
