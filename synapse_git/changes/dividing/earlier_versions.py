@@ -11,7 +11,7 @@ from synapse_git.changes.dividing.cuts import Cut
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import Writer, Writers
-from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.records import Entry, EntryKind
 
 _MAX_ENTRIES = 500
 # A place is recognized in a version by this many unchanged lines on each side.
@@ -62,9 +62,11 @@ class EarlierVersions:
 
     def _contents(self) -> Iterator[bytes]:
         """Each version, with LF as its line end."""
+        # A write that brings lines back and adds others is stored as two entries. No file had the version between.
+        halfway = {(entry.at, entry.after.blob) for entry in self._entries if entry.kind is EntryKind.POP}
         for entry in self._entries:
             copy = entry.before
-            if entry.is_from_head or copy is None:
+            if entry.is_from_head or copy is None or (entry.at, copy.blob) in halfway:
                 continue
             if copy.blob and not copy.outdated and copy.size <= HISTORY_MAX_FILE_BYTES:
                 yield (self._work.store.blobs.get(copy.blob) or b"").replace(b"\r\n", b"\n")

@@ -33,6 +33,7 @@ def marked(lines: list[Line], other_files: Callable[[], Sequence[Sequence[Line]]
     result = list(lines)
     for movers in possible_movers:
         moved = list(_moved_and_removed(lines, movers, other_files()))
+        moved += _carried(lines, movers, other_files())
         for index in (*moved, *_imports_for(moved, lines, movers)):
             result[index] = lines[index]._replace(is_moved=True)
     return result
@@ -55,6 +56,19 @@ def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequ
             continue
         is_only_reformatted = source.run == 0 and _are_in_one_hunk(lines, cut_here[source.row], index)
         if not is_only_reformatted:
+            yield index
+
+
+def _carried(lines: Sequence[Line], movers: Writers, other_files: Sequence[Sequence[Line]]) -> Iterator[int]:
+    """Find the removed lines whose move is on record, however short: at the old place, both have removed them."""
+    removers = {}
+    for file in (lines, *other_files):
+        for line in file:
+            if len(line.removed_by) > 1 and not line.added_by and overlap(line.removed_by, movers):
+                removers[fingerprint(line.text)] = line.removed_by
+    for index, line in enumerate(lines):
+        is_removed_by_another = line.added_by == movers and line.removed_by and not overlap(line.removed_by, movers)
+        if is_removed_by_another and overlap(line.removed_by, removers.get(fingerprint(line.text), NOBODY)):
             yield index
 
 

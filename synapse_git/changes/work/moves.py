@@ -156,12 +156,14 @@ class _Arrivals:
     def __init__(self, blocks: Sequence[Block]) -> None:
         self.carriers: dict[bytes, Writers] = {}
         self._block_numbers = defaultdict[tuple[str, bytes], set[int]](set)
+        self._carried_to = defaultdict[int, set[bytes]](set)
         for number, block in enumerate(blocks):
             for line in block.lines:
                 code = code_of(line.first_text)
                 for adder in line.added_by:
                     self._block_numbers[_identity(adder), code].add(number)
                 if line.is_moved:
+                    self._carried_to[number].add(code)
                     self.carriers[code] = self.carriers.get(code, NOBODY) | line.added_by
 
     def removed_code(self, block: Block) -> dict[Writer, set[bytes]]:
@@ -189,7 +191,9 @@ class _Arrivals:
         shares = {}
         moved: set[bytes] = set()
         for number in sorted(found, key=lambda number: (-len(found[number]), number)):
-            if len(found[number] - moved) >= _MIN_MOVED_LINES and len(found[number]) > len(stayed):
+            share = found[number] - moved
+            is_no_chance = len(share) >= _MIN_MOVED_LINES or not share.isdisjoint(self._carried_to[number])
+            if is_no_chance and len(found[number]) > len(stayed):
                 shares[number] = frozenset(found[number])
                 moved |= found[number]
         return shares if 2 * len(moved) >= len(cut) else {}

@@ -17,7 +17,14 @@ from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import repo_paths
-from synapse_git.history.lines import carried_removals, definition_diff, equal_blocks, line_order, line_owners
+from synapse_git.history.lines import (
+    carried_removals,
+    definition_diff,
+    equal_blocks,
+    extractions,
+    line_order,
+    line_owners,
+)
 from synapse_git.history.lines.carried_removals import Removal
 from synapse_git.history.lines.equal_blocks import MIN_LINES, MIN_LINES_IN_ONE_CHANGE, Position
 from synapse_git.history.lines.line_owners import FRESH, Line
@@ -144,9 +151,17 @@ class _MoversFiles:
         added = []
         for path, indexes in pastes:
             added.append([self._lines(path)[index].text for index in indexes])
-        if not (cuts and any(equal_blocks.has_block(texts, min_lines) for texts in added)):
-            return {}
-        return equal_blocks.pair_lines([line_owners.current(cut.lines) for cut in cuts], added, min_lines)
+        pairs = {}
+        if cuts and any(equal_blocks.has_block(texts, min_lines) for texts in added):
+            pairs = equal_blocks.pair_lines([line_owners.current(cut.lines) for cut in cuts], added, min_lines)
+        functions = extractions.NewFunctions(added)
+        paired_runs = {source.run for source in pairs}
+        for run, cut in enumerate(cuts):
+            if cut.calls and run not in paired_runs:
+                extracted = functions.pair_lines(line_owners.current(cut.lines), cut.calls)
+                if extracted and set(extracted.values()).isdisjoint(pairs.values()):
+                    pairs.update((Position(run, row), target) for row, target in extracted.items())
+        return pairs
 
     def give_back(
         self, cuts: Sequence[CutBlock], pastes: Sequence[_Paste], min_lines: int = MIN_LINES
@@ -161,7 +176,8 @@ class _MoversFiles:
         unpasted = []
         for run, cut in enumerate(cuts):
             rest = _with_rows(cut, [row for row in range(len(cut.lines)) if (run, row) not in pairs])
-            if _has_others_changes(rest, self._mover) and equal_blocks.has_block(line_owners.current(rest.lines)):
+            can_be_found = equal_blocks.has_block(line_owners.current(rest.lines), 1 if rest.calls else MIN_LINES)
+            if can_be_found and _has_others_changes(rest, self._mover):
                 unpasted.append(rest)
         return unpasted
 
@@ -222,13 +238,24 @@ def _cut_blocks(path: str, before: Sequence[Line], after: Sequence[bytes], write
     blocks = []
     for start, end, new in hunks:
         old = line_owners.current(present[start:end])
-        if not equal_blocks.has_block(old, MIN_LINES_IN_ONE_CHANGE):
+        is_long = equal_blocks.has_block(old, MIN_LINES_IN_ONE_CHANGE)
+        if not (is_long or (old and extractions.new_calls(old, new))):
             continue
-        for removed, _ in equal_blocks.changed_rows(old, new):
+        for removed, added in equal_blocks.changed_rows(old, new):
             block = _with_rows(file, range(start + removed.start, start + removed.stop))
-            if _has_others_changes(block, writer):
+            if not _has_others_changes(block, writer):
+                continue
+            if _has_committed_code(block):
+                calls = extractions.new_calls(line_owners.current(block.lines), new[added.start : added.stop])
+                blocks.append(replace(block, calls=calls))
+            elif is_long:
                 blocks.append(block)
     return blocks
+
+
+def _has_committed_code(block: CutBlock) -> bool:
+    """Would a helper that is made of the block have a body without the others' changes?"""
+    return bool(block.removals) or not all(line.added_by for line in block.lines)
 
 
 def _with_rows(block: CutBlock, rows: Sequence[int]) -> CutBlock:

@@ -26,12 +26,14 @@ class CutBlock(msgspec.Struct, frozen=True):
     """Consecutive lines that left ``path`` at the Unix time ``at``, with the owners that they had.
 
     ``removals``: the lines that other writers had removed among them.
+    ``calls``: the functions that are now called in their place, and into which they may have been extracted.
     """
 
     path: bytes
     at: float
     lines: list[Line]
     removals: tuple[Removal, ...] = ()
+    calls: tuple[bytes, ...] = ()
 
 
 def turn_start(store: Store, session: str) -> float:
