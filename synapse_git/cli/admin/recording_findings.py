@@ -72,7 +72,9 @@ def _not_recorded(context: Context, root: str, failure: str) -> Finding:
     folder = location.folder(context.hub, checkout.find(root, context.env).common_dir)
     try:
         Store(folder).close()
-    except HistoryError:  # it fails in this shell too, so a restart alone would not help
+    except HistoryError as error:  # it fails in this shell too, so a restart would not help
+        if error.__cause__ is None:  # not the disk's fault: the error for a newer format has its own cure
+            return Finding(False, what)
         cure = f"make sure that you can write to the directory {texts.shell(folder)}, and that its disk has room"
         return Finding(False, what, cure)
     return _cured_by_restart(context, what)
