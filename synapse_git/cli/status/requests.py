@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.agents import agent_names, agent_tasks, ended_holders
 from synapse_git.base import texts
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import guard_settings
@@ -40,4 +40,6 @@ def _request(context: Context, agent: str) -> str:
     task = agent_tasks.of(context.hub, agent)
     if not task or not guard_settings.read(context.checkout).policy.show_task:
         return ""
+    if task.failed or ended_holders.has_ended(context.hub, agent):  # the rest is for an approved takeover
+        return task.shown
     return task.request

@@ -25,10 +25,16 @@ def upstream(here: Checkout) -> str:
 
 
 def quote(guard: Guard, agent: str, other: str, here: Checkout) -> str:
-    """Return the request of ``other`` for this hook's answer, and count it as told. '' if none may be shown."""
+    """Return the request of ``other`` for this hook's answer, and count it as told. '' if none may be shown.
+
+    A prompt can hold secrets, so only its start is quoted unless a push may publish commits for it.
+    """
     task = agent_tasks.of(guard.sessions.env, other)
     if not task or not guard_settings.read(here).policy.show_task:
         return ""
+    may_commit = task.working and guard.sessions.is_live(top(other))
+    if not may_commit and not (upstream(here) and _has_unpushed_commit(guard, other, here)):
+        return task.shown
     guard.sessions.notices.say(agent, "", [_key(top(other), task.request)])
     return task.request
 

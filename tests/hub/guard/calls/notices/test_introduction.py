@@ -1,5 +1,7 @@
 """A session reads once which commands answer the user's requests."""
 
+import pytest
+
 from tests.history.in_process import store_of
 from tests.simulated_agent import programs
 from tests.simulated_agent.agent import SimulatedAgent
@@ -96,3 +98,14 @@ def test_the_line_for_a_commit_works_on_a_branch_without_an_upstream(box, repo):
     (line,) = (line for line in told.splitlines() if "TESTS" in line)
     second.append("src/a.py")
     assert second.run(line.replace("TESTS", "true")).status == 0
+
+
+@pytest.mark.parametrize("ending", ["StopFailure", "SessionEnd"])
+def test_only_the_start_of_a_request_is_told_if_no_commit_can_come_of_it(box, repo, ending):
+    first, second = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    first.event("UserPromptSubmit", prompt="Add the rates. " * 9 + "The password is plum.")
+    first.append("src/a.py")
+    first.event(ending, error="server_error")
+    told = second.event("UserPromptSubmit", prompt="tidy up").told + second.append("src/b.py").told
+    told += second.run("synapse-git status; synapse-git status --json").result.out
+    assert "Add the rates" in told and "plum" not in told
