@@ -8,7 +8,7 @@ from enum import IntEnum
 from functools import cache
 from typing import NamedTuple
 
-from synapse_git.history.attribution import manifests
+from synapse_git.base import package_managers
 from synapse_git.history.storage.selection import Patterns
 from synapse_git.repo import git_config, guard_settings
 from synapse_git.repo.checkout import Checkout
@@ -101,7 +101,7 @@ def _decide(rules: tuple[Rule, ...], path: str) -> Shared:
 
 @cache
 def _manifests() -> Patterns:
-    return Patterns.of([*manifests.PATTERNS.split(), ".gitignore"])
+    return Patterns.of([*package_managers.PATTERNS, ".gitignore"])
 
 
 def is_changelog(path: str) -> bool:

@@ -6,40 +6,9 @@ import glob
 import os
 from collections.abc import Collection, Iterator
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, package_managers, repo_paths, texts
 from synapse_git.isolation.environment.ignored_files import Environment
 
-# By what they fill: the lock files, each with the command that installs from it.
-_OF_NODE = {
-    "package-lock.json": "npm ci",
-    "npm-shrinkwrap.json": "npm ci",
-    "pnpm-lock.yaml": "pnpm install",
-    "yarn.lock": "yarn install",
-    "bun.lock": "bun install",
-    "bun.lockb": "bun install",
-}
-_OF_PYTHON = {
-    "uv.lock": "uv sync",
-    "poetry.lock": "poetry install",
-    "pdm.lock": "pdm sync",
-    "Pipfile.lock": "pipenv sync",
-    "requirements.txt": "pip install -r requirements.txt",
-    "requirements-dev.txt": "pip install -r requirements-dev.txt",
-}
-_LOCK_FILES = {
-    "node_modules": _OF_NODE,
-    ".pnp.cjs": _OF_NODE,
-    "vendor": {"composer.lock": "composer install", "Gemfile.lock": "bundle install", "go.sum": "go mod vendor"},
-    "Pods": {"Podfile.lock": "pod install"},
-}
-_INSTALLS = {
-    **_OF_NODE,
-    **_OF_PYTHON,
-    **_LOCK_FILES["vendor"],
-    **_LOCK_FILES["Pods"],
-    "go.sum": "go mod download",
-    "Cargo.lock": "cargo fetch",
-}
 # What an install touches in its directory. Caches such as node_modules/.vite change without one.
 _INSTALLED = ("*", ".bin", ".package-lock.json", ".modules.yaml", ".yarn-*", "lib/*/site-packages")
 # Some installers write the lock file last.
@@ -47,15 +16,19 @@ _SAME_INSTALL_S = 0.5
 
 
 def is_lock_file(path: str) -> bool:
-    return os.path.basename(path) in _INSTALLS
+    """Has the file an `install_command`?"""
+    return package_managers.installing_from(path) is not None
 
 
 def install_command(root: str, lock: str) -> str:
     """The command that installs from ``lock``, to be typed in the checkout's top directory ``root``."""
     project, name = os.path.split(lock)
-    command = _INSTALLS[name]
+    manager = package_managers.installing_from(lock)
+    if manager is None:
+        raise KeyError(lock)
+    command = manager.install.format(file=name)
     if os.path.isdir(os.path.join(root, project, "vendor")):
-        command = _LOCK_FILES["vendor"].get(name, command)
+        command = manager.vendored_install or command
     return f"(cd {texts.shell(f'./{project}')} && {command})" if project else command
 
 
@@ -94,7 +67,12 @@ def _locks_of(environment: Environment, path: str) -> list[str]:
     project, name = os.path.split(path)
     if project.endswith("vendor"):  # as in vendor/bundle
         project, name = os.path.split(project)
-    names = _OF_PYTHON if path in environment.virtualenvs else _LOCK_FILES.get(name, {})
+    if path in environment.virtualenvs:
+        name = package_managers.VIRTUALENV
+    names = []
+    for manager in package_managers.ALL:
+        if name in manager.fills.split():
+            names += manager.installs_from
     return [os.path.join(project, lock_name) for lock_name in names]
 
 

@@ -1,0 +1,139 @@
+"""The package managers that we know: their manifests, lock files and commands. Pure.
+
+Paths are relative to the worktree's root.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+# Stands for any virtualenv in `PackageManager.fills`, since those have no fixed name.
+VIRTUALENV = "<virtualenv>"
+
+
+class PackageManager(NamedTuple):
+    """One row of `ALL`. Lists are separated by spaces.
+
+    ``manifests``: patterns for the names of the files that declare the dependencies.
+    ``lock_files``: the names of the files in which the tool records what it has resolved.
+    ``install``: the command that installs from a lock file, for whose name ``{file}`` stands. '' if builds do that.
+    ``verbs``: the subcommands that write only these files and installed packages. A plus joins two words.
+    ``fills``: where in the project it installs.
+    ``vendored_install``: replaces ``install`` in a project with a ``vendor`` directory.
+    ``pinned_lists``: manifests that it installs from as from a lock file, but that people edit.
+    """
+
+    programs: str
+    manifests: str = ""
+    lock_files: str = ""
+    install: str = ""
+    verbs: str = ""
+    fills: str = ""
+    vendored_install: str = ""
+    pinned_lists: str = ""
+
+    @property
+    def installs_from(self) -> list[str]:
+        return [*self.lock_files.split(), *self.pinned_lists.split()] if self.install else []
+
+    def has_manifest(self, path: str) -> bool:
+        name = posixpath.basename(path)
+        return any(fnmatchcase(name, pattern) for pattern in self.manifests.split())
+
+
+_NODE_VERBS = "install i ci add remove rm uninstall un update up upgrade dedupe prune"
+_NODE_MODULES = "node_modules .pnp.cjs"
+_PYTHON_VERBS = "install add remove uninstall lock sync update"
+_UV_VERBS = "sync add remove lock venv pip+install pip+uninstall pip+sync"
+_PUB_VERBS = "pub+get pub+add pub+remove pub+upgrade"
+
+ALL = (
+    PackageManager(
+        "npm", "package.json", "package-lock.json npm-shrinkwrap.json", "npm ci", _NODE_VERBS, _NODE_MODULES
+    ),
+    PackageManager("pnpm", "package.json", "pnpm-lock.yaml", "pnpm install", _NODE_VERBS, _NODE_MODULES),
+    PackageManager("yarn", "package.json", "yarn.lock", "yarn install", _NODE_VERBS, _NODE_MODULES),
+    PackageManager("bun", "package.json", "bun.lock bun.lockb", "bun install", _NODE_VERBS, _NODE_MODULES),
+    PackageManager("deno", "deno.json package.json", "deno.lock", "deno install"),
+    PackageManager("uv", "pyproject.toml", "uv.lock", "uv sync", _UV_VERBS, VIRTUALENV),
+    PackageManager("poetry", "pyproject.toml", "poetry.lock", "poetry install", _PYTHON_VERBS, VIRTUALENV),
+    PackageManager("pdm", "pyproject.toml", "pdm.lock", "pdm sync", _PYTHON_VERBS, VIRTUALENV),
+    PackageManager("pipenv", "Pipfile", "Pipfile.lock", "pipenv sync", _PYTHON_VERBS, VIRTUALENV),
+    PackageManager(
+        "pip pip3",
+        "requirements*.txt requirements*.in *-requirements.txt setup.cfg",
+        install="pip install -r {file}",
+        verbs="install uninstall",
+        fills=VIRTUALENV,
+        pinned_lists="requirements.txt requirements-dev.txt",
+    ),
+    PackageManager("", "pyproject.toml", "pylock.toml"),  # a standard format, which several tools write
+    PackageManager("pixi", "pixi.toml pyproject.toml", "pixi.lock", "pixi install", _PYTHON_VERBS),
+    PackageManager("conda mamba micromamba", "environment.yml", verbs="install remove update"),
+    PackageManager("cargo", "Cargo.toml", "Cargo.lock", "cargo fetch", "add remove fetch update"),
+    PackageManager(
+        "composer", "composer.json", "composer.lock", "composer install", "install require remove update", "vendor"
+    ),
+    PackageManager("bundle", "Gemfile", "Gemfile.lock", "bundle install", "install add remove update lock", "vendor"),
+    PackageManager(
+        "go",
+        "go.mod",
+        "go.sum",
+        "go mod download",
+        verbs="get mod+download mod+tidy",
+        fills="vendor",
+        vendored_install="go mod vendor",
+    ),
+    PackageManager("mix", "mix.exs", "mix.lock", "mix deps.get", "deps.get deps.update"),
+    PackageManager("mvn", "pom.xml"),
+    PackageManager("gradle", "build.gradle build.gradle.kts libs.versions.toml", "gradle.lockfile"),
+    PackageManager(
+        "dotnet", "*.csproj Directory.Packages.props", "packages.lock.json", verbs="restore add+package remove+package"
+    ),
+    PackageManager("vcpkg", "vcpkg.json"),
+    PackageManager("conan", "conanfile.txt"),
+    PackageManager("swift", "Package.swift", "Package.resolved"),
+    PackageManager("pod", "Podfile", "Podfile.lock", "pod install", fills="Pods"),
+    PackageManager("dart flutter", "pubspec.yaml", "pubspec.lock", "dart pub get", _PUB_VERBS),
+    PackageManager("nix", lock_files="flake.lock"),
+    PackageManager("apt apt-get brew gem", verbs="install"),
+)
+
+_BY_PROGRAM = {program: manager for manager in ALL for program in manager.programs.split()}
+_BY_LOCK_FILE = {name: manager for manager in ALL for name in manager.lock_files.split()}
+_BY_INSTALLED_FILE = {name: manager for manager in ALL for name in manager.installs_from}
+_MANIFESTS = sorted({pattern for manager in ALL for pattern in manager.manifests.split()})
+# For the names of all manifests and lock files.
+PATTERNS = (*_MANIFESTS, *_BY_LOCK_FILE)
+
+
+def of_program(program: str) -> PackageManager | None:
+    return _BY_PROGRAM.get(program)
+
+
+def of_lock_file(path: str) -> PackageManager | None:
+    return _BY_LOCK_FILE.get(posixpath.basename(path))
+
+
+def installing_from(path: str) -> PackageManager | None:
+    """Find the tool with a command that installs from this lock file or pinned list."""
+    return _BY_INSTALLED_FILE.get(posixpath.basename(path))
+
+
+def is_lock_file(path: str) -> bool:
+    """Does only a package manager write this file? That is not so for ``requirements.txt``."""
+    return of_lock_file(path) is not None
+
+
+def is_manifest(path: str) -> bool:
+    name = posixpath.basename(path)
+    return any(fnmatchcase(name, pattern) for pattern in _MANIFESTS)
+
+
+def is_manifest_of(path: str, lock_file: str) -> bool:
+    """Is ``path`` a manifest of the lock file's tool, beside it or below it, as in a workspace?"""
+    manager = of_lock_file(lock_file)
+    project = posixpath.join(posixpath.dirname(lock_file), "")
+    return manager is not None and path.startswith(project) and manager.has_manifest(path)
