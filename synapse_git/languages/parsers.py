@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import posixpath
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import cached_property, lru_cache
 
 from synapse_git.languages import file_kinds
@@ -12,6 +14,8 @@ from synapse_git.languages.plain_text import PlainText
 from synapse_git.languages.source import Mention, Source
 
 MAX_PARSED_BYTES = 1_000_000
+_MAX_CACHED = 128
+_cached_parse = ContextVar[Callable[[str, bytes], Source]]("cached_parse")
 
 _LANGUAGES = {
     **dict.fromkeys((".py", ".pyi", ".pyw"), "Python"),
@@ -64,7 +68,21 @@ def module_name(path: str) -> str:
     return posixpath.basename(directory) if is_part else stem
 
 
+@contextmanager
+def cached() -> Iterator[None]:
+    """Parse equal content only once during the block. Syntax trees are large, so no cache outlasts it."""
+    token = _cached_parse.set(lru_cache(_MAX_CACHED)(_parse))
+    try:
+        yield
+    finally:
+        _cached_parse.reset(token)
+
+
 def source(path: str, content: bytes) -> Source:
+    return _cached_parse.get(_parse)(path, content)
+
+
+def _parse(path: str, content: bytes) -> Source:
     name = language(path) if len(content) <= MAX_PARSED_BYTES else ""
     content = content.removeprefix(b"\xef\xbb\xbf")
     match name:
