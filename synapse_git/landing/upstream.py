@@ -86,6 +86,8 @@ def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | Non
     except checks.WorkOnMain as failure:
         if destination.main() != local:  # that work may be committed by now
             return False
+        if people.has_own_work(invocation, local.root, failure.paths):
+            failure.fix += "\n  Your own work is in the way: commit it, then repeat this line"
         failure.fix += f"\n  Or go on in a worktree:  {pull_plan.in_a_worktree(here, plan, plan.verb)}"
         raise
 

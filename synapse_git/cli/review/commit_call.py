@@ -6,6 +6,7 @@ import os
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command_lines import CommandLine, repeated
 
 ANY_MESSAGE = ("-m", "TEXT")
@@ -48,7 +49,12 @@ class CommitCall(NamedTuple):
 
 
 def message_options(messages: Sequence[str], file: str | None, directory: str) -> Sequence[str]:
-    """The options that give the same message. A placeholder, if it came from a pipe or has several lines."""
+    """The options that give the same message. A placeholder, if it came from a pipe or has several lines.
+
+    Raises: UsageError.
+    """
+    if messages and file:
+        raise UsageError("give the message with -m or with -F, not with both")
     if file:
         path = os.path.join(directory, file)
         return ["-F", path] if os.path.isfile(path) else ANY_MESSAGE

@@ -11,7 +11,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until
 
 LINES = "".join(f"line {number}\n" for number in range(1, 31))
-COMMIT = "synapse-git commit -m MESSAGE"
+COMMIT = "synapse-git commit --if-tested -m MESSAGE"
 
 
 def commit_text(box, path):

@@ -1,0 +1,40 @@
+"""Tell whether a writer with nothing left to commit has just committed, and so may go on to push."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.changes.work.checkout_work import Work, is_called
+from synapse_git.history.storage import makers, turns
+from synapse_git.history.storage.makers import Maker
+from synapse_git.repo import git
+
+_MAX_COMMITS = 200
+_PERSON = Maker("", "")
+
+
+def has_recent(work: Work, head: str, agent: str) -> bool:
+    """Does ``head`` contain a commit by ``agent`` that is unpushed, or from its current turn? Raises: CheckoutError.
+
+    An empty ``agent`` is the person.
+    """
+    turn = turns.newest(work.store, agent.partition(SUBAGENT)[0]) if agent else None
+
+    def is_own(maker: Maker) -> bool:
+        is_of_earlier_session = turn and turn.session and maker.session and maker.session != turn.session
+        return is_called(maker.agent, agent) and not is_of_earlier_session
+
+    if turn and any(is_own(maker) and maker.at >= turn.start for maker in _makers(work, head)):
+        return True
+    has_remote = bool(git.output(work.tree.root, "remote"))
+    return has_remote and any(map(is_own, _makers(work, head, "--not", "--remotes")))
+
+
+def _makers(work: Work, *revisions: str) -> Iterator[Maker]:
+    """Who first made each commit. A pull merges or rebases others' commits, which does not make them the puller's."""
+    listed = git.output(work.tree.root, "rev-list", "--no-merges", f"--max-count={_MAX_COMMITS}", *revisions, "--")
+    for commit in listed.split():
+        maker = makers.of(work.store, "commit", commit) or _PERSON
+        for original in maker.originals or [commit]:
+            yield makers.of(work.store, "commit", original) or _PERSON

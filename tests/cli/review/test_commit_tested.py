@@ -1,0 +1,117 @@
+"""`commit --if-tested` commits only the tree on which `alone` has passed."""
+
+import json
+
+import pytest
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from tests.changes.recorded import Recorded, numbered
+from tests.simulated_agent.agent import SimulatedAgent
+
+COMMIT = ("commit", "--if-tested", "-m", "work", "--of", "ana")
+
+
+@pytest.fixture
+def project(box, tmp_path):
+    box.env["TMPDIR"] = str(tmp_path / "temporary")
+    project = Recorded(box, {"long.txt": numbered(), "old.txt": "old\n"})
+    project.edit("ana", "long.txt", "line 2\n", "by ana\n")
+    return project
+
+
+def alone(project, line="true"):
+    return project.box.synapse("alone", "--of", "ana", "--", "sh", "-c", line)
+
+
+def refusal(project, *more):
+    head = project.git("rev-parse", "HEAD")
+    ended = project.box.synapse(*COMMIT, *more)
+    assert ended.code == 1 and project.git("rev-parse", "HEAD") == head, ended.text
+    return ended.text
+
+
+def change_record(tmp_path, change):
+    (file,) = tmp_path.glob("temporary/*/*/.run-*.json")
+    record = json.loads(file.read_text())
+    change(record)
+    file.write_text(json.dumps(record))
+
+
+def test_the_last_run_must_have_passed(project):
+    assert "synapse-git alone --of ana -- TESTS" in refusal(project)
+    alone(project)
+    alone(project, "exit 3")
+    assert "status 3" in refusal(project)
+    alone(project, "echo scribble >long.txt")
+    project.edit("ben", "long.txt", "line 9\n", "by ben\n")
+    project.synapse(*COMMIT)
+    assert "by ana" in project.git("show", "HEAD:long.txt")
+
+
+@pytest.mark.parametrize("change", ["echo new >old.txt", "rm old.txt", "chmod +x old.txt"])
+def test_a_later_change_is_named_whether_or_not_it_is_committed(project, change):
+    alone(project)
+    project.run("ana", change)
+    assert "in old.txt." in refusal(project)
+    project.git("commit", "-qm", "other", "old.txt")
+    text = refusal(project)
+    assert "in old.txt." in text and "Repeat" in text and "leave out" not in text
+
+
+def test_head_may_move_if_the_result_is_the_tested_tree(project):
+    project.run("ana", f"rm old.txt; ln -s long.txt link; head -c {HISTORY_MAX_FILE_BYTES + 1} /dev/zero >'large é'")
+    alone(project)
+    part = ("--", "old.txt", "link", "large é")
+    assert "commit a part without --if-tested" in refusal(project, *part)
+    project.synapse("commit", "-m", "part", "--of", "ana", *part)
+    project.synapse(*COMMIT)
+    assert not project.status()
+
+
+def test_slow_tests_are_a_reason_to_offer_leaving_the_option_out(project, tmp_path):
+    alone(project)
+    change_record(tmp_path, lambda record: record.update(started_at=record["ended_at"] - 300))
+    project.write("ana", "old.txt", "new\n")
+    assert "leave out --if-tested" in refusal(project)
+
+
+def test_it_refuses_if_the_comparison_fails(project, tmp_path):
+    alone(project)
+    change_record(tmp_path, lambda record: record["tree"].update(head="1" * 40))
+    assert "cannot be compared" in refusal(project)
+    change_record(tmp_path, dict.clear)
+    assert "cannot be compared" in refusal(project)
+    project.synapse("commit", "-m", "anyway", "--of", "ana")
+
+
+def test_alone_needs_no_write_access_to_the_repository(project):
+    project.box.done("chmod", "-R", "a-w", ".git")
+    ended = alone(project)
+    project.box.done("chmod", "-R", "u+w", ".git")
+    assert ended.code == 0, ended.text
+    project.synapse(*COMMIT)
+
+
+def test_the_greetings_line_is_its_own_retry_but_pushes_nothing_for_a_bystander(box, repo, tmp_path):
+    box.env["TMPDIR"] = str(tmp_path / "temporary")
+    box.done("sh", "-ec", "git init -q --bare ../up.git; git remote add up ../up.git; git push -qu up main")
+    bystander, writer = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    bystander.event("UserPromptSubmit", prompt="look")
+    told = writer.event("UserPromptSubmit", prompt="work").told
+    (line,) = (line.replace("TESTS", "true") for line in told.splitlines() if "TESTS" in line)
+    writer.append("src/a.py")
+    box.done("sh", "-ec", "git clone -qb main ../up.git ../colleague; cd ../colleague; touch new; git add new")
+    box.done("git", "-C", "../colleague", "commit", "-qm", "new")
+    overtaken = line.replace("git push", "git -C ../colleague push -q && git push")
+    assert "rejected" in writer.run(overtaken, check=False).result.text
+
+    assert "nothing to commit" in bystander.run(line, check=False).result.text
+    writer.event("UserPromptSubmit", prompt="try again")
+    assert "differs" in writer.run("synapse-git commit --if-tested -m work", check=False).result.text
+    assert "Nothing new to commit" in writer.run(line).result.text
+    assert box.done("git", "log", "--format=%s", "up/main").count("MESSAGE") == 1
+    assert "nothing to commit" in writer.run(line, check=False).result.text
+
+    writer.append("src/b.py")
+    writer.run(line)
+    assert "Nothing new to commit" in writer.run(line).result.text
