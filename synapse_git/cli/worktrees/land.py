@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, UsageError
-from synapse_git.cli.common import output
+from synapse_git.cli.common import output, writing_spans
 from synapse_git.cli.common.command import command, path, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.worktrees import land_options, land_report
@@ -111,7 +113,8 @@ def land(
     else:
         approval = LandingApproval(invocation, permission.Request(everything, into is not None, by_pr))
         approval.check_request([known[name] for name in chosen], destinations)
-        outcomes = turn.land_all(invocation, chosen, destinations, method, approval, remove=remove)
+        with writing_spans.of_landing(context):
+            outcomes = turn.land_all(invocation, chosen, destinations, method, approval, remove=remove)
     notes = remarks.on_all(invocation, base, outcomes)
     if dry_run and by_pr and not forges.is_any_installed(context.env):
         notes.append("neither gh nor glab is installed, so it would push, but open no pull request")
@@ -146,7 +149,8 @@ def _pulling_branch(context: Context, known: dict[str, Branch], names: tuple[str
 
 def _land_upstream(context: Context, local: Branch, *, dry_run: bool) -> int:
     invocation = land_report.invocation(context)
-    outcome = turn.land_upstream(invocation, local, dry_run=dry_run)
+    with nullcontext() if dry_run else writing_spans.of_landing(context):
+        outcome = turn.land_upstream(invocation, local, dry_run=dry_run)
     invocation.reporter.outcome(outcome)
     if context.json:
         output.structure({"main": local.name, "branches": [land_report.document(outcome)], "notes": []})

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from synapse_git.history.attribution import blocks, words
 from synapse_git.history.attribution.file_edits import EditInFile
-from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
+from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, WritingStep
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import Hunk
 
@@ -133,7 +133,7 @@ def standing_of(
     ``is_near``: that worktree is in the step's scope. ``destructive``: the change takes work away, which a step may
     also do outside of its scope.
     """
-    if step.reach is Reach.UNTRACKED:
+    if step.reach in (Reach.UNTRACKED, Reach.GENERATED):
         return Evidence.TEST_OUTPUT if is_near and not tracked else Evidence.NONE
     if step.has_target(path, "" if is_near or destructive else root):
         return Evidence.TARGET
@@ -163,6 +163,12 @@ def pieces(old: Sequence[bytes], new: Sequence[bytes], suspects: Sequence[Suspec
     proven = [piece.finding for piece in by_text if piece.finding.evidence >= Evidence.WORDS]
     at_work = {suspect for finding in proven if len(finding.agents) == 1 for suspect in finding.suspects}
     return [change.piece(hunk, change.settled(hunk, finding, at_work)) for hunk, finding in by_text]
+
+
+def found_whole(old: Sequence[bytes], new: Sequence[bytes], edits: Sequence[Suspect]) -> list[Suspect]:
+    """Select the ``edits`` whose whole change is part of that from ``old`` to ``new``."""
+    hunks = line_matching.hunks(old, new) if edits else []
+    return [one for one in edits if one.step.edit and EditInFile(one.step.edit, old).is_whole_in(hunks)]
 
 
 def applied(old: Sequence[bytes], hunks: Iterable[Hunk]) -> list[bytes]:
@@ -333,12 +339,22 @@ class _Change:
         is_absent = self._is_absent_edit(suspect)
         if not quoted or (is_absent and 2 * len(quoted) <= len(telling)):
             return {}
+        # Another agent may have taken the edit's context away just after the edit was announced.
+        if is_absent and any(self._can_have_written(hunk, one) for one in self._suspects if one.agent != suspect.agent):
+            return {}
         in_block = blocks.run_lengths(lines, step.text)
         is_edit = step.kind is Kind.EDIT
         return {
             index: _Quote(in_block[index], not is_absent, not suspect.earlier, with_context[index], is_edit)
             for index in quoted
         }
+
+    def _can_have_written(self, hunk: Hunk, suspect: Suspect) -> bool:
+        """Is it a script or a tool that is meant to write the file, and whose text does not rule the hunk out?"""
+        step = suspect.step
+        if step.kind is Kind.EDIT or step.purpose is not Purpose.WRITES or _standing(suspect) < Evidence.ANYTHING:
+            return False
+        return not _prints_other_text(suspect, hunk) and not self._is_foreign(hunk, suspect)
 
     def _is_absent_edit(self, suspect: Suspect) -> bool:
         """Is it an edit that has not run yet, has failed, or has written the file in an earlier change?"""

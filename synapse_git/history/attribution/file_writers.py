@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution import evidence, generated_names, manifests
+from synapse_git.history.attribution.command_spans import CommandSpan
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Piece, Suspect
 from synapse_git.history.attribution.file_edits import Action
 from synapse_git.history.attribution.writing_steps import JobRole, Kind, Purpose, Reach, Scope, WritingStep
@@ -32,6 +33,7 @@ _JOB_END_S = 3.0
 _LATE_WRITE_S = 0.25
 # After an edit, the user's formatter hooks run beside ours, and rewrite the file that it names.
 _LATE_EDIT_S = 5.0
+_GITS_PURPOSES = (Purpose.CHECKS_OUT, Purpose.COMMITS)
 
 
 class Worktree(NamedTuple):
@@ -65,6 +67,7 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     ``ended``: when its end was reported, else 0. It stays open until its changes are recorded.
     ``unsynced``: the sync point before it has failed, so its files may also have earlier changes of the person.
     ``edits_unasked``: nobody can decline its edits. If they fail halfway, no hook may report that.
+    ``lacks_context``: it is a patch that did not fit one of its files when it was announced.
     """
 
     id: str
@@ -84,6 +87,12 @@ class Call(msgspec.Struct, frozen=True, omit_defaults=True):
     ended: float = 0.0
     unsynced: bool = False
     edits_unasked: bool = False
+    lacks_context: bool = False
+
+    @property
+    def will_fail(self) -> bool:
+        """Is it a patch that does not fit, and of which no hook has said otherwise? Codex reports no failure."""
+        return self.lacks_context and self.running_since is None
 
     @property
     def may_stray(self) -> bool:
@@ -110,6 +119,10 @@ class Job(NamedTuple):
             return True
         if self.call.writes == "nothing" or (self.call.writes == "untracked" and changed.tracked):
             return False
+        # A step without further reach has named its files, such as a redirection.
+        reaching = [step for step in self.call.steps or () if step.reach is not Reach.NAMED or step.mentions]
+        if reaching and all(_is_ruled_out(step, self.call, changed) for step in reaching):
+            return False
         if not changed.worktree.is_in(self.call.scope) and not (changed.destructive and self.call.may_stray):
             return False
         as_it_ends = bool(self.ended) and at > self.ended - _JOB_END_S
@@ -131,6 +144,7 @@ class Changed(NamedTuple):
     ``destructive``: the change takes work away, and is no ordinary edit. ``owners``: whose the file was before.
     ``may_be_from_git``: tells whether Git can have written the present content.
     ``is_dated``: see `Reading`. ``is_deleted``: ``at`` is that of its directory, which may have changed again since.
+    ``spans``: lists when our own commands wrote in the repository. None if their times say nothing about this change.
     """
 
     path: str
@@ -146,6 +160,7 @@ class Changed(NamedTuple):
     may_be_from_git: Callable[[], bool] = bool
     is_dated: bool = True
     is_deleted: bool = False
+    spans: Callable[[], Sequence[CommandSpan]] | None = None
 
     @property
     def is_source(self) -> bool:
@@ -182,7 +197,7 @@ class Inquiry:
         # Edits take turns, so an earlier one was declined.
         last_edit = max(edits, key=lambda call: (not call.follow_up, call.began), default=None)
         self._calls = {(call.agent, call.id): call for call in possible if call.reason != EDIT or call is last_edit}
-        self._suspects = [
+        suspects = [
             Suspect(call.agent, call.id, number, step, standing, earlier(call, number), call.running_since is None)
             for call in self._calls.values()
             for number, step in enumerate(_steps(call, changed.path))
@@ -190,10 +205,16 @@ class Inquiry:
         ]
         # These calls had ended before the file's last change. Only their text can show that they wrote it earlier.
         self._ended = {key for key, call in self._calls.items() if _had_ended(call, changed)}
+        # A patch that fails may have written its earlier files. It counts only where its whole change is found.
+        self._failing = [suspect for suspect in suspects if self._calls[suspect.agent, suspect.call].will_fail]
+        self._suspects = [suspect for suspect in suspects if suspect not in self._failing]
+        self._suspects = [suspect for suspect in self._suspects if not self._is_bystander(suspect)]
 
     @property
     def needs_text(self) -> bool:
         """Can the changed lines tell more than `whole`?"""
+        if self._failing:
+            return True
         only_an_edit = len(self._suspects) == 1 and self._suspects[0].step.kind is Kind.EDIT
         if only_an_edit and not self._ended:
             return self._may_have_failed_halfway(self._suspects[0])
@@ -216,14 +237,12 @@ class Inquiry:
         running = [suspect for suspect in self._suspects if not self._had_ended(suspect)]
         if not self._changed.is_deleted:
             return evidence.without_text(running)
-        finding = evidence.without_text(running or self._suspects)
-        edits = [suspect.step.edit for suspect in finding.suspects]
-        is_announced = any(edit and edit.action is Action.DELETES for edit in edits)
-        return finding._replace(is_found_edit=is_announced)
+        finding = evidence.without_text([*(running or self._suspects), *filter(_deletes, self._failing)])
+        return finding._replace(is_found_edit=any(map(_deletes, finding.suspects)))
 
     def shares(self, old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[Finding, Sequence[bytes]]]:
         """For each writer its strongest finding, and the file after its lines and those of the writers before it."""
-        suspects = self._suspects
+        suspects = [*self._suspects, *evidence.found_whole(old, new, self._failing)]
         if self._changed.clean:  # a script quotes the lines that it wrote, but somebody else has discarded them
             suspects = [suspect for suspect in suspects if not suspect.is_done]
         pieces = [self._unless_too_late(piece) for piece in evidence.pieces(old, new, suspects)]
@@ -250,6 +269,24 @@ class Inquiry:
             doubt = doubts[0] if all(doubts) else ""
             return Cause(Writer(agents, "background", doubt=doubt), reason=running[0].call.reason)
         return Cause()
+
+    def _is_bystander(self, suspect: Suspect) -> bool:
+        """Does the step merely run meanwhile, beside another agent's step that explains the change better?"""
+        if suspect.standing > Evidence.ANYTHING or self._changed.clean:
+            return False
+        rivals = [other for other in self._suspects if other.agent != suspect.agent and self._is_at_work(other)]
+        return any(self._explains_better(rival, suspect) for rival in rivals)
+
+    def _is_at_work(self, suspect: Suspect) -> bool:
+        """Is it a command that has neither ended nor finished with the file?"""
+        is_command = suspect.step.kind is not Kind.EDIT
+        return is_command and not self._had_ended(suspect) and bool(evidence.without_text([suspect]).suspects)
+
+    def _explains_better(self, rival: Suspect, suspect: Suspect) -> bool:
+        # Git types nothing: it writes stored versions, and a commit's hooks fix the committer's files.
+        if suspect.step.purpose not in _GITS_PURPOSES or rival.step.purpose in _GITS_PURPOSES:
+            return False
+        return rival.standing >= Evidence.ANYTHING and not self._is_meant_to_write(suspect)
 
     def _had_ended(self, suspect: Suspect) -> bool:
         return (suspect.agent, suspect.call) in self._ended
@@ -298,7 +335,7 @@ class Inquiry:
 
     def _is_output_of(self, suspect: Suspect) -> bool:
         step = suspect.step
-        if step.purpose in (Purpose.CHECKS_OUT, Purpose.COMMITS):
+        if step.purpose in _GITS_PURPOSES:
             return self._is_meant_to_write(suspect)
         return suspect.standing is Evidence.TARGET or step.reach is Reach.INSTALLED
 
@@ -398,6 +435,11 @@ class Inquiry:
         )
 
 
+def _deletes(suspect: Suspect) -> bool:
+    edit = suspect.step.edit
+    return edit is not None and edit.action is Action.DELETES
+
+
 def _kind(calls: Sequence[Call], finding: Finding) -> CallKind:
     kind = calls[0].kind
     # A file that the call does not name may be one that the person has just popped.
@@ -433,6 +475,8 @@ def settled(writer: Writer, call: Call, still_open: Collection[Call], confirmed:
 
 def _standing(step: WritingStep, call: Call, changed: Changed) -> Evidence:
     worktree = changed.worktree
+    if _is_ruled_out(step, call, changed):
+        return Evidence.NONE
     if step.reach is Reach.INSTALLED and not changed.ignored:
         relative = os.path.relpath(changed.path, worktree.root or "/")
         if not manifests.is_written_by_installers(relative):
@@ -445,6 +489,21 @@ def _standing(step: WritingStep, call: Call, changed: Changed) -> Evidence:
         is_near=worktree.is_in(step.scope, call.began),
         destructive=changed.destructive,
     )
+
+
+def _is_ruled_out(step: WritingStep, call: Call, changed: Changed) -> bool:
+    """Is it a step of publishing work that did not write at that time, or writes no such file?"""
+    if step.reach is Reach.GENERATED:
+        return changed.tracked or not (changed.ignored or generated_names.is_generated(changed.relative_path))
+    if not step.own_command or changed.spans is None:
+        return False
+    if not call.began - CLOCK_STEP_S <= changed.at <= changed.now:  # the stamp is not the time of the change
+        return False
+    for span in changed.spans():
+        is_of_step = span.command == step.own_command and span.began >= call.began and span.may_be_of(call.agent)
+        if is_of_step and span.began - CLOCK_STEP_S <= changed.at <= span.ended + _LATE_WRITE_S:
+            return False
+    return True
 
 
 def _names(call: Call, path: str) -> bool:

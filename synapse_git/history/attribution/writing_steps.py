@@ -29,6 +29,7 @@ class Reach(StrEnum):
     ``SEARCHED``: any that it finds, with its own text. ``UNKNOWN``: any, with a text that we do not have.
     ``UNTRACKED``: the caches and reports of a test runner.
     ``INSTALLED``: the manifests, lock files and ignored files of a package manager.
+    ``GENERATED``: files that are ignored or that only programs write, as the hook of a push may leave.
     """
 
     NAMED = "named"
@@ -36,6 +37,7 @@ class Reach(StrEnum):
     UNKNOWN = "unknown"
     UNTRACKED = "untracked"
     INSTALLED = "installed"
+    GENERATED = "generated"
 
 
 class Purpose(StrEnum):
@@ -80,6 +82,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     ``name``: for messages, such as ``go build``.
     ``writes_once``: it changes each target at one moment, as ``mv`` does, and the call does not repeat it.
     ``edit``: what an edit tool does to its one target; None if its arguments do not tell.
+    ``own_command``: our subcommand, if it writes only during its `CommandSpan`.
     """
 
     kind: Kind
@@ -96,6 +99,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     role: JobRole = JobRole.UNKNOWN
     writes_once: bool = False
     edit: FileEdit | None = None
+    own_command: str = ""
 
     def has_target(self, path: str, within: str = "") -> bool:
         """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""

@@ -7,7 +7,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import cache, partial
 from typing import NamedTuple
 
 import msgspec
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import files, processes
 from synapse_git.base.bounded import trim
-from synapse_git.history.attribution import file_writers, hook_windows
+from synapse_git.history.attribution import command_spans, file_writers, hook_windows
 from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
@@ -103,6 +103,10 @@ class Calls:
         was_typed = not all(owner.is_probable for owner in owners)
         if scopes and was_typed and reading.mode and not tracked:
             tracked = reading.path in tree.added()  # as after `git mv`
+        has_new_base = reading.old is not None and reading.old.base != reading.base_key
+        is_only_committed = has_new_base and reading.looks_same
+        # A move of HEAD leaves no stamp on the file, and a submodule lacks the spans of its superproject.
+        has_spans = reading.is_dated and not is_only_committed and tree.root == root
         changed = Changed(
             full,
             tracked,
@@ -117,11 +121,10 @@ class Calls:
             partial(may_be_from_git, reading, tree.objects),
             is_dated=reading.is_dated,
             is_deleted=not reading.mode,
+            spans=cache(partial(command_spans.read, tree.common_dir)) if has_spans else None,
         )
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
-
-        is_only_committed = reading.old is not None and reading.old.base != reading.base_key and reading.looks_same
 
         def concluded(finding: Finding) -> Cause:
             # After Git's part of a call, a later step that names the file has yet to write it.

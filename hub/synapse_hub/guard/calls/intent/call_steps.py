@@ -106,7 +106,8 @@ class _StepReader:
                 yield from self._of_program(command)
             case "untracked":
                 scope = self._around.scope(command, _operands(command))
-                yield replace(_CHECKING_STEP, scope=scope)
+                reach = Reach.GENERATED if programs.git_verb(command) == "push" else Reach.UNTRACKED
+                yield replace(_CHECKING_STEP, reach=reach, scope=scope)
 
     def _placed(
         self, step: WritingStep, command: Command, paths: Sequence[str] = (), *, finds_files: bool = False
@@ -229,7 +230,9 @@ def _is_instant(command: Command, line: Sequence[Command]) -> bool:
 def _program_step(command: Command) -> WritingStep:
     is_unread_script = _runs_scripts(command) and _script_file(command) and not _is_task_runner(command)
     purpose = Purpose.WRITES if is_unread_script else purposes.of(command)
-    return WritingStep(Kind.PROGRAM, Reach.UNKNOWN, purpose=purpose)
+    return WritingStep(
+        Kind.PROGRAM, Reach.UNKNOWN, purpose=purpose, own_command=purposes.announcing_subcommand(command)
+    )
 
 
 def _runs_scripts(command: Command) -> bool:

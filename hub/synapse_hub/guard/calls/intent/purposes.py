@@ -11,6 +11,7 @@ from synapse_git.history.attribution import words
 from synapse_git.history.attribution.writing_steps import JobRole, Purpose
 from synapse_hub.guard.shell.files import installers, programs
 from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.guard.shell.model.options import arguments
 
 _WRITING_WORDS = (b"gen", b"fmt", b"format", b"fix", b"write", b"update", b"migrate")
 # Formatters and hook runners that have none of those words in their names.
@@ -25,6 +26,7 @@ _SERVER_WORD = re.compile(rb"dev|start|watch|preview|(run)?server?|vite|nodemon|
 _GIT_FRONT_ENDS = ("git", "gh", "glab", "gt", "jj")
 # These of Git's verbs write a text that Git has not stored.
 _EDITING_VERBS = ("clang-format", "merge-file", "mergetool", "rerere", "submodule")
+_ANNOUNCING = {"commit": Purpose.COMMITS, "land": Purpose.CHECKS_OUT}
 _PLAIN_TASK = re.compile(r"[a-z][a-z:-]{0,19}")
 _MAX_NAME_CHARACTERS = 40
 _MAX_WORDS = 100
@@ -85,11 +87,17 @@ def name_of(command: Command) -> str:
     return texts.said(" ".join(name), most=_MAX_NAME_CHARACTERS)
 
 
+def announcing_subcommand(command: Command) -> str:
+    """Return our subcommand if it announces when it writes, or else ''. See `command_spans`."""
+    if command.program != "synapse-git":
+        return ""
+    operands = arguments(command.words[1:], "C agent", leading=True).operands
+    return next((name for name in _ANNOUNCING if operands[:1] == [name]), "")
+
+
 def _of_own_command(command: Command) -> Purpose:
-    if "commit" in command.words[:4]:
-        return Purpose.COMMITS
-    if "land" in command.words[:4]:
-        return Purpose.CHECKS_OUT
+    if subcommand := announcing_subcommand(command):
+        return _ANNOUNCING[subcommand]
     # The hub records by itself what it writes for `undo` and `split`.
     return Purpose.WRITES if "recover" in command.words[:4] else Purpose.RUNS
 

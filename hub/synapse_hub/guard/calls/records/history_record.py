@@ -16,7 +16,7 @@ from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.recording.by_git import carried_lines
 from synapse_git.history.storage import unrecorded_calls
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.calls.intent import call_kinds
+from synapse_hub.guard.calls.intent import call_kinds, patch_context
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent.call_steps import steps_of
@@ -83,6 +83,7 @@ class HistoryRecord:
             stashes=tuple(intent.stashes),
             unsynced=not synced_at and not intent.is_edit,
             edits_unasked=event.edits_unasked,
+            lacks_context=patch_context.is_missing(intent, event.arguments),
         )
         for _, earlier in self._calls():  # the same input twice at once, without ids
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))

@@ -202,6 +202,8 @@ def _only_checks(words: list[Word]) -> bool:
         return given.has("test", "check") or (runs_script and _only_checks(given.operands))
     if program in _CHECKERS or (program in _FORMATTERS and not _CHECK_OPTIONS.isdisjoint(words)):
         return True
+    if program == "manage.py" and ("--check" in words or "--dry-run" in words):
+        return True
     if program not in TASK_RUNNERS:
         return _is_check_task(program)
     tasks = [word for word in arguments(words[1:], _RUNNER_VALUED).operands if word not in ("run", "run-script")]

@@ -61,3 +61,16 @@ def test_what_the_person_could_have_declined_and_typed_is_theirs(box, codex):
 def test_one_line_of_a_failed_patch_is_the_persons(box, codex):
     fail(codex, "echo 'limit = rate_for(customer)' >>src/a.py")
     assert files_of(box, "you") == ["src/a.py"]
+
+
+@pytest.mark.parametrize("fits_at_first", [False, True])
+def test_a_failed_patch_does_not_keep_others_out_of_the_file(box, codex, fits_at_first):
+    claude = SimulatedAgent.started(box, box.cwd, "two")
+    quoted = "unused = 1" if fits_at_first else "no such line"
+    patch = f"*** Begin Patch\n*** Update File: old.py\n@@\n-{quoted}\n+unused = 2\n*** End Patch\n"
+    script = claude.begin("Bash", {"command": "make generate"})
+    assert codex.begin("apply_patch", {"command": patch}, turn_id="1", permission_mode="bypassPermissions").ok
+    if fits_at_first:
+        box.write("old.py", "unused = 3\n")
+    claude.end(script)
+    assert claude.begin("Edit", {"file_path": f"{box.cwd}/old.py", "old_string": "unused", "new_string": "used"}).ok

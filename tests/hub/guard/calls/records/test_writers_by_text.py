@@ -144,3 +144,15 @@ def test_a_command_that_really_empties_a_file_is_recorded_when_it_ends(box, agen
         box.write("src/items.py", "")
         recorded(box)
     assert [*lost(box)] == ["src/items.py"]
+
+
+def test_a_commit_gets_what_its_hook_writes_and_not_what_is_saved_before(box, repo, agents):
+    box.write(".git/own-hooks/pre-commit", "#!/bin/sh\necho '# checked' >>src/items.py; exit 1\n")
+    (repo / ".git/own-hooks/pre-commit").chmod(0o755)
+    box.done("git", "config", "core.hooksPath", ".git/own-hooks")
+    agents[0].write("src/items.py", LINES + "extra = 1\n")
+    call = agents[0].begin("Bash", {"command": "synapse-git alone -- make && synapse-git commit -m work && git push"})
+    box.write("src/items.py", f"# a note\n{LINES}extra = 1\n")
+    agents[0].shell("synapse-git commit -m work")
+    agents[0].end(call)
+    assert added(box) == {"claude-1": ["extra = 1", "# checked"], "you": ["# a note"]}

@@ -1,0 +1,51 @@
+"""Foresee that a patch will fail, because a file lacks the lines that it quotes."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.base.files import read
+from synapse_hub.guard.calls.intent import edit_preview
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.intent.edit_preview import Replace
+
+# Patch tools overlook blanks, and take typographic quotes, dashes and dots for plain ones.
+_OVERLOOKED = re.compile(rb"[ \t\r\f\v'\".\x80-\xff-]+")
+
+
+def is_missing(intent: Intent, arguments: object) -> bool:
+    """Is the call only a patch, of which a hunk cannot apply? In doubt, it is taken to apply."""
+    if not intent.is_edit:
+        return False
+    written: set[str] = set()
+    for section in edit_preview.patch_sections(arguments):
+        path = _resolved(section.path, intent)
+        if section.verb == "Update" and path not in written and not _may_apply(section.hunks, path):
+            return True
+        written |= {path, _resolved(section.moved_to or section.path, intent)}
+    return False
+
+
+def _resolved(path: str, intent: Intent) -> str:
+    return os.path.normpath(os.path.join(intent.edit_directory, os.path.expanduser(path)))
+
+
+def _may_apply(hunks: Sequence[Replace], path: str) -> bool:
+    try:
+        content = read(path, HISTORY_MAX_FILE_BYTES)
+    except FileNotFoundError:
+        return False
+    except (OSError, ValueError):
+        return True
+    if len(content) >= HISTORY_MAX_FILE_BYTES:
+        return True
+    text = _loose_lines(content)
+    return all(_loose_lines(hunk.old.encode(errors="replace")) in text for hunk in hunks)
+
+
+def _loose_lines(text: bytes) -> bytes:
+    """Drop what tools overlook, and put each remaining line between line ends, so that only whole lines match."""
+    return b"\n".join([b"", *_OVERLOOKED.sub(b"", text).split(), b""])

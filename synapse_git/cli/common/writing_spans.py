@@ -1,0 +1,38 @@
+"""Tell the history when `commit` and `land` may write files. See `command_spans`."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager, nullcontext, suppress
+
+from synapse_git.agents import agent_names
+from synapse_git.base.errors import SynapseError
+from synapse_git.cli.common.context import Context
+from synapse_git.history.attribution import command_spans
+from synapse_git.history.storage import location
+from synapse_git.repo import checkout, git_config, project_hooks
+from synapse_git.repo.checkout import Checkout
+
+
+def of_commit(context: Context, root: str) -> AbstractContextManager[None]:
+    """Announce a commit in the worktree at ``root``. Without hooks it writes no file. Raises: CheckoutError."""
+    here = context.checkout if root == context.checkout.root else checkout.find(root, context.env)
+    has_configured_hooks = any(entry.key.startswith("hook.") for entry in git_config.cached(here.git_dir).entries)
+    if has_configured_hooks or project_hooks.active(here):
+        return _announced(context, here, "commit")
+    return nullcontext()
+
+
+def of_landing(context: Context) -> AbstractContextManager[None]:
+    """Announce a landing or a pull."""
+    return _announced(context, context.checkout, "land")
+
+
+def _announced(context: Context, here: Checkout, command: str) -> AbstractContextManager[None]:
+    is_recorded = here.installed() or location.exists(location.folder(context.env, here.common_dir))
+    if not is_recorded:
+        return nullcontext()
+    agent = ""
+    if agent_names.by_agent(context.env):
+        with suppress(SynapseError):  # then the span counts for every agent that runs this command
+            agent = agent_names.who(None, context.hub, here.outer.git_dir)
+    return command_spans.announced(here.common_dir, command, agent)

@@ -1,0 +1,53 @@
+"""Open calls of claude-1, claude-2, …, made from real command lines and patches, and asked who has changed a file."""
+
+import os
+
+from synapse_git.history.attribution.evidence import Earlier
+from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Worktree
+from synapse_git.history.lines import line_matching
+from synapse_hub.guard.calls.intent import patch_context
+from synapse_hub.guard.calls.intent.call_intent import read_intent
+from synapse_hub.guard.calls.intent.call_scopes import Surroundings
+from synapse_hub.guard.calls.intent.call_steps import steps_of
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+
+BEGAN = 100.0
+NOW = 150.0
+OLD = "link = Mailer(host=host, port=port)\n"
+NEW = "link = Mailer(\n    host=host,\n    port=port,\n    timeout=9,\n)\n"
+
+
+class OpenCalls:
+    def __init__(self, directory):
+        (directory / "app.py").write_text(OLD)
+        (directory / ".git").mkdir()
+        self._root = str(directory)
+        self._calls = []
+
+    def begin(self, given):
+        """``given``: the next agent's command line, or the arguments of its patch for ``app.py``."""
+        agent, roots = f"claude-{len(self._calls) + 1}", [self._root]
+        event = AgentEvent("claude", Moment.BEFORE, agent, self._root, edits=("app.py",))
+        if isinstance(given, str):
+            event = event._replace(edits=(), command=given)
+        intent = read_intent(event)
+        steps = steps_of(intent, given, Surroundings(roots, roots, roots))
+        named = tuple(map(os.fsencode, intent.named))
+        lacks_context = patch_context.is_missing(intent, given)
+        call = Call(agent, agent, BEGAN, intent.reason, named, intent.writes, steps=steps, lacks_context=lacks_context)
+        self._calls.append(call)
+        return call
+
+    def changed(self, path="app.py", **facts):
+        changed = Changed(f"{self._root}/{path}", True, NOW, NOW, 0.0, worktree=Worktree(self._root), spans=list)
+        return changed._replace(**facts)
+
+    def writers(self, path="app.py", old=OLD, new=NEW, **facts):
+        inquiry = Inquiry(self.changed(path, **facts), self._calls, [], lambda *_: Earlier.NOTHING)
+        if not inquiry.needs_text:
+            return [inquiry.cause(inquiry.whole()).writer]
+        shares = inquiry.shares(line_matching.split(old.encode()), line_matching.split(new.encode()))
+        return [inquiry.cause(finding).writer for finding, _ in shares]
+
+    def names(self, path="app.py", **facts):
+        return [writer.name for writer in self.writers(path, **facts)]
