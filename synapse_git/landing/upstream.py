@@ -10,6 +10,7 @@ import time
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import makers
+from synapse_git.isolation.environment import lock_files
 from synapse_git.landing.destinations import move_main
 from synapse_git.landing.destinations.local_main import LocalMain
 from synapse_git.landing.model import branches
@@ -82,7 +83,7 @@ def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | Non
         if question:
             destination.check_paths(local, [*candidate.changes], (), commit)  # never ask about what must fail
             approval.require_for_pull(invocation, question.reason, question.ids)
-        return destination.deliver(candidate, steps, outcome)
+        is_delivered = destination.deliver(candidate, steps, outcome)
     except checks.WorkOnMain as failure:
         if destination.main() != local:  # that work may be committed by now
             return False
@@ -90,6 +91,9 @@ def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | Non
             failure.fix += "\n  Your own work is in the way: commit it, then repeat this line"
         failure.fix += f"\n  Or go on in a worktree:  {pull_plan.in_a_worktree(here, plan, plan.verb)}"
         raise
+    if is_delivered and (note := lock_files.note_after_pull(local.root, candidate.changes)):
+        outcome.notes.append(note)
+    return is_delivered
 
 
 def _describe(here: Checkout, plan: PullPlan) -> str:

@@ -43,6 +43,22 @@ def test_it_merges_without_tests_and_keeps_both_changelog_entries(behind):
     assert behind.outcome("@{u}")["status"] == "already"
 
 
+def test_a_pull_says_to_install_a_changed_lock_file_and_to_commit_work_in_its_way(behind):
+    agent, neighbour = working(behind), working(behind)
+    neighbour.write("theirs")
+    upstream(behind, "echo 1 >uv.lock")
+    assert "uv sync" in agent.run("synapse-git land origin/main").result.text
+    upstream(behind, "mkdir web; echo 1 >web/package-lock.json")
+    assert "(cd ./web && npm ci)" in agent.run("git pull -q --ff-only").told
+    upstream(behind, "echo theirs >>n")
+    agent.append("n")
+    for puller in (agent, neighbour):
+        text = puller.run("synapse-git land origin/main", check=False).result.text
+        assert ("commit it, then repeat" in text) == (puller is agent)
+    agent.exit()
+    neighbour.exit()
+
+
 def test_pull_ff_is_respected_and_the_printed_rebase_works(behind):
     behind.sh("git config pull.ff false; synapse-git land origin/main")
     assert behind.at("main^2") == behind.at("origin/main")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.makers import Maker
@@ -14,15 +15,17 @@ _MAX_COMMITS = 200
 _PERSON = Maker("", "")
 
 
-def has_recent(work: Work, head: str, agent: str) -> bool:
+def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
     """Does ``head`` contain a commit by ``agent`` that is unpushed, or from its current turn? Raises: CheckoutError.
 
     An empty ``agent`` is the person.
     """
-    turn = turns.newest(work.store, agent.partition(SUBAGENT)[0]) if agent else None
+    name = agent.partition(SUBAGENT)[0]
+    session = actors.get(name)
+    turn = turns.newest(work.store, name) if agent else None
 
     def is_own(maker: Maker) -> bool:
-        is_of_earlier_session = turn and turn.session and maker.session and maker.session != turn.session
+        is_of_earlier_session = session and maker.session not in ("", session.key)  # names are reused
         return is_called(maker.agent, agent) and not is_of_earlier_session
 
     if turn and any(is_own(maker) and maker.at >= turn.start for maker in _makers(work, head)):

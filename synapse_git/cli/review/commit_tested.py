@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused
 from synapse_git.changes.commit import committing, own_commits, tied_doubts
 from synapse_git.changes.commit.committing import Outcome, Part
@@ -15,6 +15,7 @@ from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command_lines import CommandLine, repeated
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review.commit_call import CommitCall
+from synapse_git.client.hub_actors import HubActors
 from synapse_git.isolation.alone import planned_tree, run_records
 from synapse_git.isolation.alone.run_records import RunRecord
 from synapse_git.repo import refs
@@ -27,14 +28,18 @@ _NEVER_RUN = f"That version may be untested. Tests in the checkout also see the 
 
 
 class _Comparison(NamedTuple):
-    """The last run, and the files in which a commit differs from what it ran on."""
+    """The last run, and the files in which a commit differs from what it ran on.
+
+    ``outdated_locks``: the lock files of committed manifests, if the run has changed them in its copy.
+    """
 
     run: RunRecord
     differing: Sequence[str]
+    outdated_locks: Sequence[str]
 
     @property
     def has_passed(self) -> bool:
-        return self.run.status == 0 and not self.differing
+        return self.run.status == 0 and not self.differing and not self.outdated_locks
 
 
 def has_passed(context: Context, work: Work, writers: Sequence[str], head: str, parts: Sequence[Part]) -> bool:
@@ -70,6 +75,13 @@ def check(
         raise _refused("the last `alone` has not finished", f"Commit once this has passed: {test}")
     if run.status:
         raise _refused(f"the last `alone` failed with status {run.status}", f"Commit once this has passed: {test}")
+    if not compared.differing:
+        raise _refused(
+            f"the tests have changed {output.listed(compared.outdated_locks)} only in the private copy, "
+            "so the commit would have a manifest without its lock file",
+            "Bring that over as `alone` has said, then repeat the whole line. "
+            f"If the commit does not need it, leave out {OPTION}",
+        )
     why = f"this commit differs from what `alone` has tested, in {output.listed(compared.differing)}"
     raise _refused(why, _advice_for_difference(work, run, call))
 
@@ -88,7 +100,7 @@ def report_if_done(context: Context, work: Work, request: Request, call: CommitC
     head = refs.head(work.tree.git_dir)
     if plan.parts or plan.ties or not head:
         return False
-    if not own_commits.has_recent(work, head, work_access.acting_agent(context)):
+    if not own_commits.has_recent(work, head, work_access.acting_agent(context), HubActors(context.hub)):
         return False
     check(context, work, names, head, (), call)
     if context.json:
@@ -133,7 +145,12 @@ def _compare(
     if run is None:
         return None
     differing = planned_tree.differences(work.tree, run.tree, planned_tree.of(work.tree, head, parts))
-    return _Comparison(run, sorted({*differing, *map(repo_paths.from_bytes, run.submodules)}))
+    differing += map(repo_paths.from_bytes, run.submodules)
+    outdated_locks = []
+    for lock in filter(package_managers.is_lock_file, map(repo_paths.from_bytes, run.written)):
+        if any(package_managers.is_manifest_of(part.file.path, lock) for part in parts):
+            outdated_locks.append(lock)
+    return _Comparison(run, sorted(set(differing)), outdated_locks)
 
 
 def _committed_since(work: Work, compared: _Comparison, head: str, parts: Sequence[Part]) -> list[str]:

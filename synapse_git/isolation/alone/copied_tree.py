@@ -52,7 +52,9 @@ class _State(msgspec.Struct, frozen=True):
     placed: Sequence[bytes] = ()
 
 
-class _Status(NamedTuple):
+class FileStatus(NamedTuple):
+    """The files that differ, and the new ones that Git does not ignore."""
+
     changed: list[str]
     untracked: list[str]
 
@@ -70,6 +72,7 @@ class CopiedTree:
         self._state_file = f"{state_path}.state"
         self._state = self._read_state()
         self._stamps: dict[str, tuple[int, ...]] = {}
+        self._changes: Sequence[Change] = ()
         self._comparison: git.Question | None = None
 
     @property
@@ -107,6 +110,7 @@ class CopiedTree:
         for change in changes:
             own_changes.write(change, self._original.root, self.root)
         self._stamps = {path: self._stamp(path) for path in changed}
+        self._changes = changes
         rewritten = [path for path in changed if earlier[path] != self._stamps[path]]
         # A new file may have taken the place of a directory, or the reverse.
         is_as_seen = not (obsolete or _has_ignore_file(rewritten)) and all(earlier[path] for path in rewritten)
@@ -121,15 +125,22 @@ class CopiedTree:
         """Has HEAD of the copy's own repository moved since the refresh?"""
         return refs.head(f"{self.root}/.git") not in ("", self._state.head)
 
-    def changed_since_refresh(self) -> list[str]:
-        """The files of the commit and of the changes that have been written since."""
-        tracked = [path for path in self._status("--untracked-files=no").changed if path not in self._stamps]
-        return sorted([*tracked, *(path for path, stamp in self._stamps.items() if self._stamp(path) != stamp)])
+    def status_since_refresh(self) -> FileStatus:
+        """List the files that were changed or created since the refresh."""
+        status = self._status()
+        changed = [path for path in status.changed if path not in self._stamps]
+        for change in self._changes:
+            is_touched = self._stamp(change.path) != self._stamps[change.path]
+            # An installer rewrites its lock file even if nothing in it changes.
+            if is_touched and not own_changes.is_intact(change, self._original.root, self.root):
+                changed.append(change.path)
+        placed = {*map(os.fsdecode, self._state.placed)}
+        return FileStatus(sorted(changed), [path for path in status.untracked if not is_within(path, placed)])
 
     def _is_at(self, head: str) -> bool:
         return self._state.head == head and os.path.exists(self._index_file)
 
-    def _repair(self, status: _Status, changed: Collection[str], spared: Collection[str]) -> list[str]:
+    def _repair(self, status: FileStatus, changed: Collection[str], spared: Collection[str]) -> list[str]:
         """Take back what differs from the commit, but for those paths. Returns what that was."""
         strays = [path for path in status.untracked if path not in changed and not is_within(path, spared)]
         for path in strays:
@@ -150,7 +161,7 @@ class CopiedTree:
                 if compiled.startswith(name.removesuffix("py")):
                     mirror.remove_below(self.root, f"{cache}/{compiled}")
 
-    def _status(self, *options: str) -> _Status:
+    def _status(self, *options: str) -> FileStatus:
         return _parsed(self._git(*_STATUS, *options))
 
     def _list_links(self) -> list[bytes]:
@@ -198,10 +209,10 @@ class CopiedTree:
         mirror.put_file(self._state_file, msgspec.json.encode(state), 0o600)
 
 
-def _parsed(listed: bytes) -> _Status:
+def _parsed(listed: bytes) -> FileStatus:
     rows = [(row[1], row[3:].rstrip("/")) for row in os.fsdecode(listed).split("\0")[:-1]]
     changed = [path for letter, path in rows if letter not in " ?"]
-    return _Status(changed, [path for letter, path in rows if letter == "?"])
+    return FileStatus(changed, [path for letter, path in rows if letter == "?"])
 
 
 def _has_ignore_file(paths: Iterable[str]) -> bool:

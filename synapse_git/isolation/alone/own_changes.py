@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import filecmp
 import os
 import stat
 from collections.abc import Sequence
@@ -11,6 +12,7 @@ from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.plumbing import index, line_ends
 from synapse_git.changes.work.checkout_work import Blob
 from synapse_git.history.lines.writers import Chosen
+from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.isolation.files import mirror
 from synapse_git.repo.git_objects import GITLINK
 
@@ -44,6 +46,20 @@ def write(change: Change, original: str, root: str) -> None:
         mirror.put_link(target, os.fsdecode(change.content))
     else:
         mirror.put_file(target, change.content, stat.S_IMODE(change.mode))
+
+
+def is_intact(change: Change, original: str, root: str) -> bool:
+    """Is there a regular file below ``root`` with the content and executable bit that `write` gave it?"""
+    file = f"{root}/{change.path}"
+    try:
+        mode = os.lstat(file).st_mode
+        if not stat.S_ISREG(mode) or git_mode(mode) != git_mode(change.mode):
+            return False
+        if change.content is None:
+            return filecmp.cmp(f"{original}/{change.path}", file, shallow=False)
+        return mirror.read(file) == change.content
+    except OSError:
+        return False
 
 
 def change_of(part: Part, chosen: Chosen) -> Change:

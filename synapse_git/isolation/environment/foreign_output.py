@@ -16,7 +16,7 @@ from synapse_git.history.storage import selection
 from synapse_git.isolation.environment import ignored_files
 from synapse_git.isolation.environment.ignored_files import Environment
 
-_PROSE = (".md", ".rst")
+PROSE = (".md", ".rst")
 
 
 def of_others(changed: Iterable[FileWork], chosen: Chosen) -> set[str]:
@@ -32,7 +32,7 @@ def without_compiled(
     Any other file that was written after a differing one may be a bundle. It comes along, and a note names it.
     ``kept``: the files that the copy has of its own.
     """
-    sources = [path for path in differing if not path.endswith(_PROSE)]
+    sources = [path for path in differing if not path.endswith(PROSE)]
     candidates = [path for path in environment.files if sources and path not in kept and _may_be_output(original, path)]
     if not candidates:
         return environment, []
@@ -55,7 +55,7 @@ def without_compiled(
 def _may_be_output(original: str, path: str) -> bool:
     """Settings, notes and data are not."""
     is_hidden = any(name.startswith(".") for name in path.split("/"))
-    if is_hidden or selection.is_settings(path) or path.endswith(_PROSE):
+    if is_hidden or selection.is_settings(path) or path.endswith(PROSE):
         return False
     return not sqlite_files.is_database(f"{original}/{path}")
 

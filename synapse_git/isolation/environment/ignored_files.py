@@ -27,6 +27,8 @@ _UNIMPORTANT = (
     "__pycache__ .*cache *.cache .turbo .nx .tox .nox .hypothesis coverage htmlcov .nyc_output log logs *.log *.log.* "
     "*-wal *-shm *-journal .idea .vscode .jj"
 )
+# Tests write these, and do not load them.
+_REPORTS = ".coverage* coverage.* junit*.xml test-results *-report *.tsbuildinfo tmp"
 _MOST_NAMED = 8
 _SAMPLED_ENTRIES = 20
 _MAX_SMALL_FILE_BYTES = 1 << 20
@@ -86,7 +88,7 @@ def left_out(original: str, root: str, environment: Environment) -> list[str]:
     """The ignored directories and large files of ``original`` that ``root`` lacks, without caches and logs."""
     carried = {*environment.carried}
     partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
-    is_unimportant = Patterns.of([*_UNIMPORTANT.split(), *programs.project_paths()]).cover
+    is_unimportant = _unimportant().cover
     missing, waiting = [], [*environment.ignored]
     while waiting:
         path = waiting.pop()
@@ -99,6 +101,26 @@ def left_out(original: str, root: str, environment: Environment) -> list[str]:
             elif not os.path.lexists(f"{root}/{path}") and not repo_paths.covers(full, root) and _is_worth_naming(full):
                 missing.append(path)
     return sorted(missing)
+
+
+def build_output(carried: Collection[str], listing: git.Question) -> list[str]:
+    """List the ignored paths in a copy that a build there may have made. ``listing``: `start_listing` of that copy.
+
+    Raises: CheckoutError.
+    """
+    listed = _paths(listing)
+    parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
+    partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
+    is_installed = Patterns.of([*_DEPENDENCIES.split(), *virtualenvs.USUAL_NAMES]).cover
+    is_report = Patterns.of(_REPORTS.split()).cover
+    tops = without_caches(set(listed) - parents - partly_carried)
+    return [path for path in tops if not (is_within(path, carried) or is_installed(path) or is_report(path))]
+
+
+def without_caches(paths: Iterable[str]) -> list[str]:
+    """Sort ``paths``, and leave out caches, logs and the like."""
+    is_unimportant = _unimportant().cover
+    return sorted(path for path in paths if not is_unimportant(path))
 
 
 def left_out_note(paths: Sequence[str]) -> str:
@@ -116,6 +138,10 @@ def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
 def is_within(path: str, tops: Container[str]) -> bool:
     """Is ``path`` one of ``tops``, or below one?"""
     return any(above in tops for above in repo_paths.upwards(path))
+
+
+def _unimportant() -> Patterns:
+    return Patterns.of([*_UNIMPORTANT.split(), *programs.project_paths()])
 
 
 def _may_be_copied(full: str) -> bool:

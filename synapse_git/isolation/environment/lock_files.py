@@ -33,12 +33,11 @@ def install_command(root: str, lock: str) -> str:
 
 
 def notes(
-    original: str, environment: Environment, arrived: Collection[str], differing: Collection[str], *, by_age: bool
+    original: str, environment: Environment, arrived: Collection[str], differing: Collection[str]
 ) -> Iterator[str]:
     """Name the dependencies and virtualenvs in ``arrived`` that may not match the copy's lock file.
 
     ``differing``: the files that ``original`` has in another version than the copy.
-    ``by_age``: also name those that are out of date in ``original`` itself.
     """
     for path in (*environment.virtualenvs, *environment.dependencies):
         if path not in arrived:
@@ -46,12 +45,28 @@ def notes(
         for lock in _locks_of(environment, path):
             if lock in differing:
                 why = f"{repo_paths.show(lock)} differs from the one that {repo_paths.show(path)} came from"
-            elif by_age and _is_older(original, environment, path, lock):
+            elif _is_older(original, environment, path, lock):
                 why = f"{repo_paths.show(lock)} has changed since {repo_paths.show(path)} was installed"
             else:
                 continue
             yield f"{why}. Run there: {install_command(original, lock)}"
             break
+
+
+def note_after_pull(root: str, changed: Collection[str]) -> str:
+    """Say what to install after new commits have changed these files; '' if none is a lock file."""
+    locks = [path for path in sorted(changed) if is_lock_file(path) and os.path.exists(f"{root}/{path}")]
+    if not locks:
+        return ""
+    names = texts.few([*map(repo_paths.show, locks)])
+    install = " && ".join(install_command(root, lock) for lock in locks)
+    return f"the new commits change {names}. To install that, run in the checkout's top directory: {install}"
+
+
+def of_installed(environment: Environment) -> set[str]:
+    """List the lock files from which the dependencies and virtualenvs may come. They need not exist."""
+    installed = (*environment.virtualenvs, *environment.dependencies)
+    return {lock for path in installed for lock in _locks_of(environment, path)}
 
 
 def newer_than_installed(root: str, environment: Environment) -> Iterator[str]:

@@ -102,7 +102,7 @@ class Preparation:
         arrived = self._publish(staged, root, [path for path in wanted.carried if path not in kept])
         self.copied += [prefix + path for path in arrived]
         prepared_state.remember_rewritten(self._root, [prefix + path for path in carrier.rewritten if path in arrived])
-        notes += lock_files.notes(original, wanted, arrived, differing, by_age=True)
+        notes += lock_files.notes(original, wanted, arrived, differing)
         self._notes += [f"in {repo_paths.show(prefix.rstrip('/'))}: {note}" if prefix else note for note in notes]
         for submodule in submodules.listed(root):
             mirror.make_empty(staged)

@@ -84,6 +84,19 @@ def test_it_refuses_if_the_comparison_fails(project, tmp_path):
     project.synapse("commit", "-m", "anyway", "--of", "ana")
 
 
+def test_a_lock_file_that_the_tests_update_must_go_in_with_its_manifest(project):
+    update = "echo locked >Cargo.lock"
+    alone(project, update)
+    project.synapse(*COMMIT)
+    project.write("ana", "member/Cargo.toml", "[dependencies]\n")
+    advice = alone(project, update).err.partition("To bring that over: ")[2]
+    assert "Cargo.lock" in refusal(project)
+    project.run("ana", advice)
+    assert "Cargo.lock" not in alone(project, update).err
+    project.synapse(*COMMIT)
+    assert "locked" in project.git("show", "HEAD:Cargo.lock")
+
+
 def test_alone_needs_no_write_access_to_the_repository(project):
     project.box.done("chmod", "-R", "a-w", ".git")
     ended = alone(project)
@@ -106,6 +119,7 @@ def test_the_greetings_line_is_its_own_retry_but_pushes_nothing_for_a_bystander(
     assert "rejected" in writer.run(overtaken, check=False).result.text
 
     assert "nothing to commit" in bystander.run(line, check=False).result.text
+    writer.start_session("cleared", source="clear")
     writer.event("UserPromptSubmit", prompt="try again")
     assert "differs" in writer.run("synapse-git commit --if-tested -m work", check=False).result.text
     assert "Nothing new to commit" in writer.run(line).result.text

@@ -171,6 +171,26 @@ def test_tested_work_may_go_in_as_two_commits(project):
         assert "untested" not in project.synapse("commit", "-m", path, "--of", "ana", "--", path)
 
 
+def test_an_agent_gets_the_work_that_it_builds_on_and_commits_after_it(project):
+    project.run("ana", "echo 'def price(): pass' >prices.py")
+    project.run("ben", "echo 'from prices import price' >use.py")
+    project.run("cy", "echo 'from prices import price' >later.py")
+    assert project.seen("ls *.py", "--agent", "ben", "--of", "ben").split() == ["use.py"]
+    answer = project.alone("ls *.py", "--agent", "ben")
+    assert answer["out"].split() == ["prices.py", "use.py"]
+    (note,) = answer["notes"]
+    assert "also has the uncommitted work of ana" in note
+    project.synapse("commit", "-m", "first", "--of", "ana")
+    project.synapse("commit", "--if-tested", "-m", "second", "--agent", "ben")
+
+
+def test_agents_in_a_circle_get_each_others_work(project):
+    project.write("ana", "one.py", "from two import second\ndef first(): pass\n")
+    project.write("ben", "two.py", "from one import first\ndef second(): pass\n")
+    for agent in ("ana", "ben"):
+        assert project.seen("ls *.py", "--agent", agent).split() == ["one.py", "two.py"]
+
+
 def test_one_missing_function_gives_one_note(project):
     project.run("ana", "echo 'def price(): pass' >prices.py")
     project.run("ben", "for n in 1 2 3 4 5; do echo 'from prices import price' >use$n.py; done")

@@ -97,7 +97,9 @@ def test_what_is_compiled_from_anothers_source_stays_out_and_a_bundle_is_named(p
 def test_dependencies_from_anothers_lock_file_are_named(project, box):
     box.write("node_modules/dep/index.js")
     project.write("ana", "pnpm-lock.yaml", "dep: 2\n")
-    assert project.alone("true", "--clean")["notes"][0].endswith("pnpm install")
+    assert "pnpm-lock.yaml, which is uncommitted" in project.alone("true", "--clean")["notes"][0]
+    project.run("ana", "git add pnpm-lock.yaml; git commit -qm lock; echo more >>pnpm-lock.yaml")
+    assert "alone --clean -- sh -c 'pnpm install && " in project.alone("true", "--clean")["notes"][0]
     assert project.alone("true", "--of", "ana")["notes"] == []
 
 

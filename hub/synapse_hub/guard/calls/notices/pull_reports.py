@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from synapse_git.base import files, texts
 from synapse_git.base.errors import CheckoutError
+from synapse_git.isolation.environment import lock_files
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.calls.hook_run import HookRun
@@ -19,12 +20,15 @@ from synapse_hub.guard.work.git_operation import open_merges
 
 
 def report(guard: Guard, run: HookRun, pull: WatchedPull) -> None:
-    """Tell the agents concerned if the pull has changed a claimed file, or failed over uncommitted lines."""
+    """Tell the agents concerned if the pull has changed a claimed file or a lock file, or has failed."""
     if not os.path.isdir(pull.here.git_dir) or open_merges(pull.here.git_dir):
         return
     with suppress(CheckoutError):  # the next call reports a broken history
         scene = guard.scene(run.author, pull.here)
-        _report_claimed(scene, pull)
+        changed = pull_lookups.changed_files(pull.here, pull.head, "HEAD") if pull.head else frozenset()
+        _report_claimed(scene, pull, changed)
+        if note := lock_files.note_after_pull(pull.here.root, changed):
+            scene.sessions.notices.add(scene.agent, f"synapse-git: {note}")
         _report_failure(scene, pull)
 
 
@@ -59,12 +63,11 @@ def tell_of_open_merge(guard: Guard, run: HookRun, here: Checkout) -> None:
         notices.say(run.agent, f"synapse-git: {text}", [key])
 
 
-def _report_claimed(scene: Scene, pull: WatchedPull) -> None:
+def _report_claimed(scene: Scene, pull: WatchedPull, changed: frozenset[str]) -> None:
     """Tell the puller of claimed files that have changed. The journal tells their holders of every such move."""
     here, at_work = pull.here, pull.move.at_work
-    if not at_work.has_typed_claim or not pull.head:
+    if not at_work.has_typed_claim:
         return
-    changed = pull_lookups.changed_files(here, pull.head, "HEAD")
     if claimed := pull_lookups.claimed_files(scene, here, at_work, changed):
         holders = {claim.owner for path in claimed for claim in scene.claims.lines.claims_on(here, path)}
         names = phrases.names(agent for agent in at_work.agents if agent.name in holders)

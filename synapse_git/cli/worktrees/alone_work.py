@@ -1,0 +1,96 @@
+"""Choose whose work `alone` tests, and say where that is not just the caller's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.commit import adjustments, order, tied_doubts
+from synapse_git.changes.commit import planning as commit_plan
+from synapse_git.changes.turns import whereabouts
+from synapse_git.changes.work.checkout_work import Work, by, names_of
+from synapse_git.cli.common import output, work_access, writer_notes
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.own_writer import own_writers, take_handed
+from synapse_git.history.lines.writers import YOU
+from synapse_git.isolation.alone.private_copy import Layer
+
+
+class Tested(NamedTuple):
+    """``names``: the writers for whom it runs. ``earlier``: the agents whose work theirs needs, which comes along.
+
+    ``is_complete``: together they are known to need nothing else, outside of submodules.
+    """
+
+    names: Sequence[str]
+    earlier: Sequence[str] = ()
+    is_complete: bool = False
+
+    @property
+    def writers(self) -> list[str]:
+        return [*self.names, *self.earlier]
+
+
+def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool) -> Tested:
+    """Choose the writers, and give them in ``work`` all that their commits would take. Raises: CheckoutError.
+
+    Without ``writers``, an agent tests the tree that its commit gives, after or with those that it has built on.
+    """
+    for writer in writers:
+        work_access.check_known(context, work, writer)
+    names = [] if clean else [*dict.fromkeys(writers)] or own_writers(context, work)
+    take_handed(context, work, names)
+    work_access.take_corrections(context, work, names)
+    tested = Tested(names)
+    if not (writers or clean or YOU in names):
+        needed = order.Trials(work, commit_plan.Request(names)).needed()
+        if needed is not None:
+            tested = Tested(names, needed, is_complete=True)
+            work_access.take_corrections(context, work, tested.writers)
+    if any(owner.is_doubtful for file in work.files() for owner in file.owners):
+        tied_doubts.plan(work, commit_plan.Request(tested.writers))  # takes the doubtful changes that `commit` takes
+    return tested
+
+
+def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
+    """Where the copy is not exactly what the caller may expect. Raises: CheckoutError."""
+    names = tested.writers
+    chosen = by(*names)
+    if tested.earlier:
+        whose = work_access.all_called(context, tested.earlier)
+        yield f"the copy also has the uncommitted work of {whose}, since yours cannot be committed without it"
+    if names and not any(layer.parts for layer in layers):
+        yield f"there are no uncommitted changes by {' and '.join(map(texts.said, names))}, so this runs on HEAD"
+        if touch_ups := writer_notes.touch_ups(context, work.files(), names):
+            yield touch_ups
+        elsewhere = whereabouts.with_lines(work.store, work.tree.common_dir, chosen) if YOU not in names else []
+        if elsewhere := [root for root in elsewhere if root != work.tree.root]:
+            yield f"there are some in another worktree. To use those, add: -C {work_access.typed_path(elsewhere[0])}"
+    for name, paths in work.uncertain(names).items():
+        yield f"the copy lacks changes in {output.listed(paths)} that {work_access.called(context, name)} made"
+    for layer in layers:
+        if corrected := sorted(layer.content.prefix + path for path in layer.work.corrected_paths):
+            yield f"the copy includes the user's corrections of your lines in {output.listed(corrected)}"
+        yield from adjustments.notes(layer.parts, chosen, "the copy")
+        for part in layer.parts:
+            if (others := part.file.others(chosen)) and part.file.divisible_lines is None:
+                path = repo_paths.show(layer.content.prefix + part.file.path)
+                whose = work_access.all_called(context, names_of(others))
+                yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
+
+
+def lacking(context: Context, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
+    """Where the changes in the copy build on others that it lacks. Raises: CheckoutError."""
+    names, ties = tested.writers, []
+    unchecked = layers[1:] if tested.is_complete else layers
+    for layer in unchecked:
+        for tie in commit_plan.missing(layer.work, names):
+            ties.append(tie._replace(path=layer.content.prefix + tie.path))
+    for needed in writer_notes.dependencies(ties):
+        whose = work_access.all_called(context, needed.writers)
+        both = " ".join(f"--of {texts.shell(name)}" for name in (*names, *needed.writers))
+        yield (
+            f"these changes build on those of {whose}, which the copy does not have. {needed.where}. "
+            f"To test both: synapse-git alone {both} -- COMMAND"
+        )
