@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import time
+from collections.abc import Iterable, Iterator
 
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.agents.known_actors import KnownActors
@@ -13,6 +14,13 @@ from synapse_git.repo import git
 
 _MAX_COMMITS = 200
 _PERSON = Maker("", "")
+
+
+def record_partners(work: Work, commit: str, partners: Iterable[str], actors: KnownActors) -> None:
+    """Count a joint commit for the ``partners`` of the agent that has made it, too. Raises: CheckoutError."""
+    now = time.time()
+    made = [Maker(agent, actors.key_of(agent.partition(SUBAGENT)[0]), now) for agent in partners]
+    makers.record_partners(work.store, commit, made)
 
 
 def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
@@ -41,3 +49,4 @@ def _makers(work: Work, *revisions: str) -> Iterator[Maker]:
         maker = makers.of(work.store, "commit", commit) or _PERSON
         for original in maker.originals or [commit]:
             yield makers.of(work.store, "commit", original) or _PERSON
+            yield from makers.partners_of(work.store, original)

@@ -10,6 +10,7 @@ from synapse_git.history.storage.store import Store
 from synapse_git.repo import git
 
 Kind = Literal["commit", "stash", "rebase"]
+_PARTNERS = "commit-partner-1"
 
 
 class Maker(NamedTuple):
@@ -42,6 +43,16 @@ def of(store: Store, kind: Kind, key: str) -> Maker | None:
     if raw is None:
         return None
     return _decode(raw)
+
+
+def record_partners(store: Store, commit: str, partners: Sequence[Maker]) -> None:
+    """Store the agents who have asked for a joint commit, besides its maker."""
+    for partner in partners:
+        store.put_fact(_PARTNERS, f"{commit} {partner.agent}", _encode(partner))
+
+
+def partners_of(store: Store, commit: str) -> list[Maker]:
+    return [*map(_decode, store.facts_with_prefix(_PARTNERS, f"{commit} "))]
 
 
 def pass_on(store: Store, giver: str, giver_key: str, successor_key: str) -> None:

@@ -108,7 +108,7 @@ def test_alone_needs_no_write_access_to_the_repository(project):
 def test_the_greetings_line_is_its_own_retry_but_pushes_nothing_for_a_bystander(box, repo, tmp_path):
     box.env["TMPDIR"] = str(tmp_path / "temporary")
     box.done("sh", "-ec", "git init -q --bare ../up.git; git remote add up ../up.git; git push -qu up main")
-    bystander, writer = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    writer, bystander = SimulatedAgent.started(box), SimulatedAgent.started(box)
     bystander.event("UserPromptSubmit", prompt="look")
     told = writer.event("UserPromptSubmit", prompt="work").told
     (line,) = (line.replace("TESTS", "true") for line in told.splitlines() if "TESTS" in line)
@@ -119,6 +119,7 @@ def test_the_greetings_line_is_its_own_retry_but_pushes_nothing_for_a_bystander(
     assert "rejected" in writer.run(overtaken, check=False).result.text
 
     assert "nothing to commit" in bystander.run(line, check=False).result.text
+    writer.event("SessionEnd", reason="clear")
     writer.start_session("cleared", source="clear")
     writer.event("UserPromptSubmit", prompt="try again")
     assert "differs" in writer.run("synapse-git commit --if-tested -m work", check=False).result.text
