@@ -5,6 +5,10 @@ from __future__ import annotations
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from subprocess import Popen
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
@@ -38,3 +42,31 @@ def handled_by(handler: Callable[..., object]) -> Iterator[None]:
     finally:
         for number, earlier in before.items():
             signal.signal(number, earlier)
+
+
+class Forwarder:
+    """Passes signals on to a child process. ``caught``: those that have arrived."""
+
+    def __init__(self) -> None:
+        self.caught: list[int] = []
+        self._child: Popen[bytes] | None = None
+
+    def __call__(self, number: int, _frame: object) -> None:
+        self.caught.append(number)
+        if self._child:
+            self._child.send_signal(number)
+
+    def wait_for(self, child: Popen[bytes]) -> int:
+        """Return the child's exit status. It also gets a signal that has arrived while it was starting."""
+        self._child = child
+        if self.caught:
+            child.send_signal(self.caught[0])
+        return child.wait()
+
+
+@contextmanager
+def forwarded() -> Iterator[Forwarder]:
+    """Let a child process decide whether these signals end it, so that the block can clean up after it."""
+    forwarder = Forwarder()
+    with handled_by(forwarder):
+        yield forwarder

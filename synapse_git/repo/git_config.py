@@ -94,6 +94,22 @@ def parse(listed: bytes) -> Config:
     return Config(entries)
 
 
+def file_text(values: Iterable[tuple[str, str]]) -> str:
+    """Write keys and their values as the text of a configuration file."""
+    lines = []
+    for key, value in values:
+        section, _, rest = key.partition(".")
+        subsection, _, name = rest.rpartition(".")
+        lines.append(f"[{section} {_quoted(subsection)}]" if subsection else f"[{section}]")
+        lines.append(f"\t{name} = {_quoted(value)}")
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _quoted(text: str) -> str:
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
+    return f'"{escaped}"'
+
+
 class _Cached(NamedTuple):
     """``stamps``: of each file that the result depends on, from before it was read. None if that was not taken."""
 

@@ -55,8 +55,19 @@ def directory(here: Checkout, value: str | None) -> str:
 
 def active(here: Checkout) -> dict[str, str]:
     """Find the scripts that run now, by hook. Raises: CheckoutError."""
+    return in_directory(active_directory(here))
+
+
+def active_directory(here: Checkout) -> str:
+    """Find the directory that Git would use without the guard. Raises: CheckoutError."""
     entries = settings(here)
-    return in_directory(directory(here, entries[-1].value if entries else None))
+    return directory(here, entries[-1].value if entries else None)
+
+
+def script_for(here: Checkout, name: str) -> str:
+    """Find one hook's script, also if a tool has installed it in the guard's directory. Raises: CheckoutError."""
+    in_use = git_config.cached(here.git_dir).last(KEY)
+    return _script(directory(here, in_use.value if in_use else None), name) or _script(active_directory(here), name)
 
 
 def in_directory(folder: str) -> dict[str, str]:

@@ -65,7 +65,7 @@ def test_a_commit_that_outlives_the_command_reaches_the_index(box):
     repo.edit("ana", "a", "line 2\n", "by ana\n")
     repo.write("ana", "b", "2\n")
     os.mkfifo(gate := repo.root / ".git/gate")
-    box.write(".git/hooks/pre-commit", "#!/bin/sh\ncat .git/gate\n").chmod(0o755)
+    box.write(".git/hooks/commit-msg", "#!/bin/sh\ncat .git/gate\n").chmod(0o755)
     words = [sys.executable, "-m", "synapse_git", "commit", "--of", "ana", "-m", "work"]
     with subprocess.Popen(words, cwd=repo.root, env=box.env) as command, open(gate, "w"):
         command.kill()

@@ -14,7 +14,7 @@ from typing import IO, NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.base.interruptions import uninterrupted
-from synapse_git.repo import git
+from synapse_git.repo import git, hook_forwarding
 
 # Set when `land` is started from a Git hook or alias. They would lead every command to the caller's worktree.
 _LOCATING = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE", "GIT_PREFIX")
@@ -46,10 +46,7 @@ class Steps:
 
     def with_settings(self, settings: Mapping[str, str]) -> Steps:
         """Steps whose Git has these settings too."""
-        env, count = dict(self.env), int(self.env.get("GIT_CONFIG_COUNT") or 0)
-        for number, (key, value) in enumerate(settings.items(), count):
-            env |= {f"GIT_CONFIG_KEY_{number}": key, f"GIT_CONFIG_VALUE_{number}": value}
-        return Steps(env | {"GIT_CONFIG_COUNT": str(count + len(settings))}, self._lock)
+        return Steps(hook_forwarding.with_settings(self.env, settings), self._lock)
 
     def run(self, directory: str, script: str, **variables: str) -> Done:
         """Run ``script`` with these shell variables, which are never parsed as code.

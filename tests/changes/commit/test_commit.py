@@ -77,12 +77,12 @@ def test_the_editor_hooks_signing_and_filters_work(repo):
     assert repo.git("show", "HEAD:whole.rot") == "nan\n"
 
 
-def test_a_hook_may_put_the_others_lines_aside_and_reformat(repo):
+def test_a_hook_in_the_checkout_may_put_the_others_lines_aside_and_reformat(repo):
     repo.edit("you", "a", "by hand\n", "line 5\n")
     repo.edit("you", "a", "line 12\n", "by hand\n")
     repo.git("add", "a")
     hook = "git diff -U1 >.git/aside; git checkout -- .; git show :a | sed 's/by ana/BY ANA/' >a; git add a"
-    script(repo.root / ".git/hooks/pre-commit", f"{hook}; git apply .git/aside")
+    script(repo.root / ".git/hooks/pre-commit", f"git diff --quiet && exit 1; {hook}; git apply .git/aside")
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert repo.git("show", "HEAD:a") == MINE.replace("by ana", "BY ANA")
     assert repo.status() == ["M  a"] and "+by hand" in repo.synapse("diff", "you")
@@ -94,7 +94,8 @@ def test_a_hook_may_put_the_others_lines_aside_and_reformat(repo):
 )
 def test_a_hook_that_fails_or_stages_the_others_lines_leaves_everything_as_it_was(repo, hook, said):
     repo.write("you", "b", "half done\n")
-    script(repo.root / ".git/hooks/pre-commit", hook)
+    script(repo.root / ".git/hooks/pre-commit", f"test -e .git/only-in-the-checkout && {hook}")
+    repo.box.write(".git/only-in-the-checkout")
     before = state(repo)
     ended = repo.box.synapse("commit", "-m", "x", "--of", "ana")
     assert ended.code == 1 and said in ended.err

@@ -1,0 +1,139 @@
+"""The private copy in which a commit is staged for its pre-commit hook, and what the hook has changed there."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.changes.commit.committing import StagedCommit
+from synapse_git.changes.plumbing import index
+from synapse_git.history.recording.checkout.working_tree import git_mode
+from synapse_git.history.storage.replacing import NewFile
+from synapse_git.isolation.alone import launch, own_changes, places
+from synapse_git.isolation.alone.own_changes import Change
+from synapse_git.isolation.alone.private_copy import Content, PrivateCopy
+from synapse_git.isolation.environment import foreign_output, ignored_files
+from synapse_git.isolation.files import mirror
+from synapse_git.isolation.files.progress import Progress
+from synapse_git.isolation.hooks import hook_setup
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GITLINK, TreeEntry
+
+# No writer has this name, so the copies of `alone` stay as they are. Commits take turns, and share one copy.
+_OWNER = "\npre-commit"
+# Filters may have large files to convert.
+_TIMEOUT_S = 600.0
+
+
+class Fix(NamedTuple):
+    """A file before and after the hook, as a worktree has it. None stands for no file."""
+
+    path: str
+    before: NewFile | None
+    after: NewFile | None
+
+
+@contextmanager
+def prepared(here: Checkout, commit: StagedCommit, progress: Progress) -> Iterator[HookCopy]:
+    """Bring the checkout's copy for hooks up to date, and reserve it. Raises: CheckoutError, OSError."""
+    tree = commit.work.tree
+    with places.reserved(commit.env, tree.common_dir, tree.root, [_OWNER]) as folder:
+        copy = PrivateCopy(folder, tree.root, commit.env, progress)
+        ignored = ignored_files.start_listing(tree.root)
+        try:
+            content = _content(here, commit)
+            with copy.refreshing([content], ignored):
+                tree_id = commit.index.git("write-tree").decode("ascii").strip()
+        finally:
+            ignored.cancel()
+        hook = hook_setup.install(here, copy.root, commit.env)
+        # As in Git, the shell runs a script that has no `#!` line.
+        command = launch.prepare(copy, ["/bin/sh", "-c", 'exec "$0"', hook], tree.root, commit.env)
+        yield HookCopy(commit, tree_id, command)
+
+
+def _content(here: Checkout, commit: StagedCommit) -> Content:
+    """The commit's files. Git runs hooks as they are on disk, so theirs come with all uncommitted changes."""
+    tree, changed = commit.work.tree, commit.work.files()
+    changes = {change.path: change for change in own_changes.changes(commit.parts, commit.chosen)}
+    uncommitted = [index.argument(file.path) for file in changed if stat.S_ISREG(file.mode)]
+    for path in hook_setup.own_files(here, uncommitted):
+        if file := read(f"{tree.root}/{path}"):
+            changes[path] = Change(path, file.mode, file.content)
+    return Content(tree, "", commit.head, [*changes.values()], foreign_output.of_others(changed, commit.chosen))
+
+
+class HookCopy:
+    """A copy whose index has the tree ``tree_id``. ``command`` runs the hook there.
+
+    ``unstaged``: the files that differ from that tree before the hook. Methods may raise `CheckoutError` and `OSError`.
+    """
+
+    def __init__(self, commit: StagedCommit, tree_id: str, command: launch.Launch) -> None:
+        self.command = command
+        self._commit = commit
+        self._tree_id = tree_id
+        self._root = command.directory
+        self._git("read-tree", "--reset", "-i", tree_id)
+        self._git("update-index", "-q", "--ignore-submodules", "--refresh")
+        self.unstaged = self._unstaged_paths()
+        # Git cannot tell the line ends of these files afterwards. Large ones are read only if the hook changes them.
+        committed = [part.file.path for part in commit.parts if part.blob.content is not None]
+        self._before = {path: self._read(path) for path in (*committed, *self.unstaged)}
+
+    def staged_entries(self) -> dict[str, TreeEntry | None]:
+        """List what the hook has staged. None stands for a removal."""
+        fields = self._git("diff-index", "--cached", "--raw", "-z", "--no-renames", self._tree_id, "--").split(b"\0")
+        entries: dict[str, TreeEntry | None] = {}
+        for facts, path in zip(fields[::2], fields[1::2], strict=False):
+            _, mode, _, object_id, _ = facts.decode("ascii").split()
+            entries[repo_paths.from_bytes(path)] = TreeEntry(int(mode, 8), object_id) if int(mode, 8) else None
+        return entries
+
+    def stage_in_commit(self, entries: Mapping[str, TreeEntry | None]) -> None:
+        """Put entries of the copy's index into that of the commit, with their objects."""
+        contents = {}
+        for path, entry in entries.items():
+            if entry and entry.mode != GITLINK:
+                contents[path] = entry.mode, self._git("cat-file", "blob", entry.id)
+        self._commit.index.put({path: entry for path, entry in entries.items() if path not in contents})
+        self._commit.index.put_contents(contents)
+
+    def fixes(self, staged: Mapping[str, TreeEntry | None]) -> list[Fix]:
+        """List the files that the hook has changed. Ignored ones count only if they are ``staged``."""
+        paths = sorted({*staged, *self._unstaged_paths()})
+        versions = (Fix(path, self._version_before(path), self._read(path)) for path in paths)
+        return [fix for fix in versions if fix.before != fix.after]
+
+    def _version_before(self, path: str) -> NewFile | None:
+        if path in self._before:
+            return self._before[path]
+        entry = self._commit.index.entries([path]).get(path)
+        if entry is None or entry.mode == GITLINK:
+            return None
+        return NewFile(entry.mode, self._git("cat-file", "--filters", f"{self._tree_id}:{index.argument(path)}"))
+
+    def _unstaged_paths(self) -> set[str]:
+        listed = self._git("ls-files", "-z", "--modified", "--others", "--exclude-standard")
+        return {repo_paths.from_bytes(path) for path in listed.split(b"\0")[:-1]}
+
+    def _read(self, path: str) -> NewFile | None:
+        return read(f"{self._root}/{index.argument(path)}")
+
+    def _git(self, *arguments: str) -> bytes:
+        with git.deadline(_TIMEOUT_S):
+            return index.run(self._root, arguments, {})
+
+
+def read(full: str) -> NewFile | None:
+    """Read a file or link, with the mode that Git would record. None if there is neither. Raises: OSError."""
+    if os.path.islink(full):
+        return NewFile(stat.S_IFLNK, os.fsencode(os.readlink(full)))
+    if os.path.isfile(full):
+        return NewFile(git_mode(os.stat(full).st_mode), mirror.read(full))
+    return None

@@ -1,0 +1,89 @@
+"""Run the pre-commit hook of a partial commit in the private copy, and take over its fixes.
+
+In the checkout, hook managers would hide the other writers' lines meanwhile. Some put them back in the wrong place.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, ExitStack
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.base.interruptions import forwarded
+from synapse_git.changes.commit.committing import HookResult, StagedCommit
+from synapse_git.isolation.alone import places
+from synapse_git.isolation.alone.launch import Launch
+from synapse_git.isolation.files.progress import Progress
+from synapse_git.isolation.hooks import hook_copy, write_back
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+
+_STANDARD_ERROR = 2
+_IDENTITY = re.compile(r"(.*) <(.*)> (.*)")
+
+
+def run(
+    here: Checkout, commit: StagedCommit, progress: AbstractContextManager[Progress], say: Callable[[str], None]
+) -> HookResult | None:
+    """Run the hook. None if it still has to run in the checkout. ``say`` shows a note.
+
+    Only for the main thread. Raises: CheckoutError.
+    """
+    with ExitStack() as stack:
+        stack.callback(places.remove_old, commit.env)
+        try:
+            with progress as show:
+                copy = stack.enter_context(hook_copy.prepared(here, commit, show))
+            status = _execute(copy.command, _variables_from_git(commit))
+            staged = copy.staged_entries()
+            fixes = copy.fixes(staged)
+        except (CheckoutError, OSError) as error:
+            say(f"the pre-commit hook runs in the checkout, since a private copy does not work: {error}")
+            return None
+        committed = {part.file.path for part in commit.parts}
+        # A hook that fails for lack of build output may still write a report, which is no fix.
+        if status and committed.isdisjoint(fix.path for fix in fixes):
+            fixes = []
+        merged = write_back.apply(commit.work.tree, fixes)
+        written = [fix.path for fix in merged if fix.is_written]
+        if status and not written:
+            say("the pre-commit hook has failed in a private copy. It may need build output, so it runs again here")
+            return None
+        if incomplete := [fix.path for fix in merged if not fix.is_complete]:
+            say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
+        if status:
+            return HookResult(status, written)
+        copy.stage_in_commit(staged)
+        # The hook's own files may have had others' lines in the copy, so the usual checks stay on for those.
+        return HookResult(0, sorted(staged.keys() - copy.unstaged))
+
+
+def _variables_from_git(commit: StagedCommit) -> dict[str, str]:
+    """What `git commit` sets for its hooks."""
+    variables = {"GIT_INDEX_FILE": ".git/index", "GIT_PREFIX": "", "GIT_EDITOR": ":"}
+    printed = git.run(["-C", commit.work.tree.root, "var", "GIT_AUTHOR_IDENT"], commit.env)
+    if author := _IDENTITY.match(os.fsdecode(printed)):
+        name, email, date = author.groups()
+        variables |= {"GIT_AUTHOR_NAME": name, "GIT_AUTHOR_EMAIL": email, "GIT_AUTHOR_DATE": f"@{date}"}
+    return variables
+
+
+def _execute(command: Launch, variables: dict[str, str]) -> int:
+    """Return the hook's exit status. Raises: OSError; KeyboardInterrupt, also if the hook has caught the signal."""
+    env = command.env | variables
+    with forwarded() as signals:
+        child = subprocess.Popen(
+            command.words, cwd=command.directory, env=env, stdin=subprocess.DEVNULL, stdout=_STANDARD_ERROR
+        )
+        status = signals.wait_for(child)
+    if signals.caught:
+        raise KeyboardInterrupt
+    return abs(status)
+
+
+def _listed(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)])

@@ -1,0 +1,49 @@
+"""Have one Git command run only some of a checkout's hooks, through a temporary ``core.hooksPath``."""
+
+from __future__ import annotations
+
+import errno
+import os
+import shlex
+from collections.abc import Collection, Mapping
+
+from synapse_git.base import files
+from synapse_git.repo import git
+
+
+def hooks_directory(root: str, env: Mapping[str, str]) -> str:
+    """Ask Git where it looks for hooks. That may be the guard's own directory. Raises: CheckoutError."""
+    printed = git.run(["-C", root, "rev-parse", "--git-path", "hooks"], env)
+    return os.path.join(root, os.fsdecode(printed).removesuffix("\n"))
+
+
+def write(root: str, env: Mapping[str, str], folder: str, *, without: Collection[str]) -> None:
+    """Create ``folder``, with scripts that run the hooks of the checkout at ``root``.
+
+    Lead Git there with `with_settings`. Raises: CheckoutError, OSError.
+    """
+    original = hooks_directory(root, env)
+    os.mkdir(folder, 0o700)
+    if not os.path.isdir(original):
+        return
+    for name in os.listdir(original):
+        hook = f"{original}/{name}"
+        if "." in name or name in without or not os.access(hook, os.X_OK):
+            continue
+        # A hook must not see our settings: it may look up `core.hooksPath` to find the next one.
+        script = f'#!/bin/sh\nexport GIT_CONFIG_COUNT={_setting_count(env)}\nexec {shlex.quote(hook)} "$@"\n'
+        files.write(f"{folder}/{name}", os.fsencode(script), 0o700)
+        if not os.access(f"{folder}/{name}", os.X_OK):  # on a noexec mount, Git would skip every hook
+            raise OSError(errno.EACCES, "programs cannot run there", folder)
+
+
+def with_settings(env: Mapping[str, str], settings: Mapping[str, str]) -> dict[str, str]:
+    """Add Git settings to an environment, after those that it has."""
+    extended, count = dict(env), _setting_count(env)
+    for number, (key, value) in enumerate(settings.items(), count):
+        extended |= {f"GIT_CONFIG_KEY_{number}": key, f"GIT_CONFIG_VALUE_{number}": value}
+    return extended | {"GIT_CONFIG_COUNT": str(count + len(settings))}
+
+
+def _setting_count(env: Mapping[str, str]) -> int:
+    return int(env.get("GIT_CONFIG_COUNT") or 0)

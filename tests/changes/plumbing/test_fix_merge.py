@@ -1,0 +1,28 @@
+"""A formatter's fixes go around the lines that it has not seen."""
+
+import pytest
+
+from synapse_git.changes.plumbing import fix_merge
+
+# The base, the file with a neighbour's change, the fixed base, and the result. A bar ends a line.
+COMPLETE = {
+    "right below": ("f( a )|", "f( a )|NEW|", "f(|  a,|)|", "f(|  a,|)|NEW|"),
+    "right above": ("f( a )|", "NEW|f( a )|", "f(a)|", "NEW|f(a)|"),
+    "between two fixes": ("f( a )|g( b )|", "f( a )|NEW|g( b )|", "f(|  a|)|g(b)|", "f(|  a|)|NEW|g(b)|"),
+    "beside a deletion": ("a |b|c|", "a |c|", "a|b|c|", "a|c|"),
+    "the same fix": ("a |b|", "a|b|NEW|", "a|b|", "a|b|NEW|"),
+    "two insertions": ("a|b|", "a|NEW|b|", "a||b|", "a||NEW|b|"),
+}
+INCOMPLETE = {
+    "one line": ("a |b |", "a |NEW|", "a|b|", "a|NEW|"),
+    "half of a move": ("c|a|b|", "c NEW|a|b|", "a|b|c|", "c NEW|a|b|"),
+    "a new indentation": ("if x:| a| b|", "if x:| a| NEW| b|", "if x:|    a|    b|", "if x:| a| NEW| b|"),
+    "joined lines": ("f(|a,|b)|", "f(|a,|NEW,|b)|", "f(a, b)|", "f(|a,|NEW,|b)|"),
+    "binary": ("\0|a |", "NEW|\0|a |", "\0|a|", "NEW|\0|a |"),
+}
+
+
+@pytest.mark.parametrize("name", [*COMPLETE, *INCOMPLETE])
+def test_the_neighbours_change_always_stays(name):
+    base, current, fixed, result = (text.replace("|", "\n").encode() for text in (COMPLETE | INCOMPLETE)[name])
+    assert fix_merge.merge(base=base, current=current, fixed=fixed) == (result, name in COMPLETE)

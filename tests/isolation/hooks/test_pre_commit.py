@@ -1,0 +1,102 @@
+"""The pre-commit hook of a partial commit runs in a private copy."""
+
+import pytest
+
+from tests.changes.recorded import Recorded, numbered
+from tests.support.hooking import script
+
+FORMAT = "sed 's/by ana/BY ANA/' a >.git/fixed; cat .git/fixed >a"
+FIXED = numbered().replace("line 6", "BY ANA")
+COMMIT = ("commit", "-m", "x", "--of", "ana")
+
+
+@pytest.fixture
+def repo(box):
+    """bob and ana have changed neighbouring lines of one file."""
+    box.env["TMPDIR"] = str(box.home)
+    made = Recorded(box, {"a": numbered(), "b": numbered(), "gone": "x\n", ".gitignore": "dist\n_\n"})
+    made.edit("bob", "a", "line 5\n", "by bob\n")
+    made.edit("ana", "a", "line 6\n", "by ana\n")
+    return made
+
+
+def hook(repo, text, name="pre-commit"):
+    script(repo.root / ".git/hooks" / name, text)
+
+
+def test_each_hook_runs_once_and_pre_commit_sees_only_the_commit(repo):
+    repo.git("switch", "-qc", "topic")
+    repo.git("config", "hooks.level", "strict")
+    facts = "$(git branch --show-current) $(git config hooks.level) $(git status -s) $(grep by a)"
+    hook(repo, f'cd "$(dirname "$0")/../.."; echo {facts} >>~/ran; {FORMAT}; git add -A')
+    later = ["prepare-commit-msg", "commit-msg", "post-commit"]
+    for name in later:
+        hook(repo, f"echo {name} $(git config core.hooksPath) >>~/ran", name)
+    repo.synapse(*COMMIT)
+    assert (repo.box.home / "ran").read_text().splitlines() == ["topic strict M a by ana", *later]
+    assert repo.git("show", "HEAD:a") == FIXED
+    assert repo.read("a") == FIXED.replace("line 5", "by bob") and repo.status() == [" M a"]
+
+
+def test_a_hook_that_fixes_and_fails_leaves_its_fix_in_the_checkout(repo):
+    (repo.root / "a").chmod(0o600)
+    hook(repo, f"{FORMAT}; git diff --quiet")
+    ended = repo.box.synapse(*COMMIT)
+    assert ended.code == 1 and "has changed a, and failed" in ended.err
+    assert repo.git("show", "HEAD:a") == numbered()
+    assert repo.read("a") == FIXED.replace("line 5", "by bob")
+    assert (repo.root / "a").stat().st_mode & 0o777 == 0o600
+
+
+def test_a_hook_may_add_delete_and_change_other_files(repo):
+    repo.edit("bob", "b", "line 1\n", "by bob\n")
+    repo.git("add", "b")
+    hook(repo, "mkdir made; echo new >made/c; chmod +x made/c; rm gone; echo more >>b; git add -A")
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "--format=", "--name-status") == "M\ta\nM\tb\nD\tgone\nA\tmade/c\n"
+    assert repo.git("show", "HEAD:b") == numbered() + "more\n"
+    assert repo.status() == [" M a", "M  b"] and "by bob" in repo.read("b")
+
+
+def test_an_edit_during_the_hook_stays(repo):
+    hook(repo, f"{FORMAT}; git add a; echo meanwhile >>'{repo.root}/a'")
+    repo.synapse(*COMMIT)
+    assert repo.read("a") == FIXED.replace("line 5", "by bob") + "meanwhile\n"
+
+
+def test_a_hook_that_needs_build_output_runs_again_in_the_checkout(repo):
+    repo.box.write("dist/app.js")
+    hook(repo, "test -e dist/app.js || { echo missing >report; exit 1; }")
+    ended = repo.box.synapse(*COMMIT)
+    assert ended.code == 0 and "runs again here" in ended.err
+    assert repo.status() == [" M a"]
+
+
+def test_an_uncommitted_hook_behind_an_ignored_stub_is_not_skipped(repo):
+    repo.box.write(".husky/_/h")
+    script(repo.root / ".husky/_/pre-commit", 'test ! -f "${0%/_/*}/pre-commit" || sh "${0%/_/*}/pre-commit"')
+    repo.git("config", "core.hooksPath", ".husky/_")
+    repo.write("bob", ".husky/pre-commit", f"{FORMAT}; git add a\n")
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "HEAD:a") == FIXED
+    assert repo.status() == [" M a", "?? .husky/pre-commit"]
+
+
+def test_line_ends_stay_as_the_checkout_has_them(repo):
+    repo.git("config", "core.autocrlf", "true")
+    repo.write("bob", "a", repo.read("a").replace("\n", "\r\n"))
+    hook(repo, f"{FORMAT}; git add a")
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "HEAD:a") == FIXED
+    assert repo.read("a") == FIXED.replace("line 5", "by bob").replace("\n", "\r\n")
+
+
+def test_the_hooks_run_neither_counts_as_a_test_nor_spoils_one(repo):
+    hook(repo, "true")
+    hook(repo, "grep -q good $1", "commit-msg")
+    tested = ("commit", "--if-tested", "-m", "good", "--of", "ana")
+    assert repo.box.synapse(*COMMIT).code == 1
+    assert repo.box.synapse(*tested).code == 1
+    repo.synapse("alone", "--of", "ana", "--", "true")
+    assert repo.box.synapse(*COMMIT).code == 1
+    assert repo.box.synapse(*tested).code == 0
