@@ -6,11 +6,14 @@ import glob
 import os
 import re
 
-from synapse_git.base import layout
+from synapse_git.base import files, layout
 from synapse_git.repo import checkout, git, git_config
 from synapse_git.repo.checkout import Checkout
 
 KEY = "core.hookspath"
+# The subcommand with which the scripts of pre-commit and prek start their program.
+STASHING_COMMAND = "hook-impl"
+_MAX_STUB_BYTES = 4096
 _HOOK_NAME = re.compile(r"(pre|post|prepare|commit|applypatch|reference|push|proc|sendemail|p4)-[a-z-]+|update")
 
 
@@ -68,6 +71,14 @@ def script_for(here: Checkout, name: str) -> str:
     """Find one hook's script, also if a tool has installed it in the guard's directory. Raises: CheckoutError."""
     in_use = git_config.cached(here.git_dir).last(KEY)
     return _script(directory(here, in_use.value if in_use else None), name) or _script(active_directory(here), name)
+
+
+def always_stashes(script: str) -> bool:
+    """Does the script start pre-commit or prek? Those put all unstaged changes aside, for every kind of hook."""
+    try:
+        return STASHING_COMMAND.encode() in files.read(script, _MAX_STUB_BYTES)
+    except OSError:
+        return False
 
 
 def in_directory(folder: str) -> dict[str, str]:

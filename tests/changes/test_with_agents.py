@@ -70,7 +70,28 @@ def test_an_undo_is_told_ends_claims_is_no_loss_and_can_be_reversed(box, repo, o
     assert "are back" not in one.run("true").told
 
 
+def test_a_fix_from_the_private_copy_that_overlaps_your_line_goes_in_without_it(box, repo, one):
+    box.env["TMPDIR"] = str(box.home)
+    script(repo / ".git/hooks/pre-commit", "git show :long.txt | sed 's/$/;/' >long.txt; git add long.txt")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "claim", "docs", agent="bob")
+    one.call("Bash", {"command": "./generate"}, lambda: box.write("docs/new.md"))
+
+    ended = one.run("synapse-git commit -m one -- long.txt").result
+
+    fixed = numbered().replace("line 9", "by one").replace("\n", ";\n")
+    assert "overlap others' changes in long.txt" in ended.err
+    assert box.done("git", "show", "HEAD:long.txt") == fixed
+    assert (repo / "long.txt").read_text() == fixed.replace("line 2;", "by hand")
+    assert "-line 2;\n+by hand" in box.done("synapse-git", "diff", "you")
+
+    script(repo / ".git/hooks/pre-commit", "true")
+    one.edit("long.txt", "line 7", "again")
+    assert "held by bob" in one.run("synapse-git commit -m two", check=False).result.err
+
+
 def test_an_agent_commits_its_lines_past_a_hook_that_stashes_but_not_past_a_claim(box, repo, one):
+    box.env["TMPDIR"] = str(box.home)
     script(repo / ".git/hooks/pre-commit", "git diff >.git/aside; git checkout -- .; sleep 0.5; git apply .git/aside")
     box.done("synapse-git", "install")
     box.done("synapse-git", "claim", "docs", agent="bob")

@@ -19,10 +19,11 @@ from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.launch import Launch
 from synapse_git.isolation.files.progress import Progress
 from synapse_git.isolation.hooks import hook_copy, write_back
-from synapse_git.repo import git
+from synapse_git.repo import git, project_hooks
 from synapse_git.repo.checkout import Checkout
 
 _STANDARD_ERROR = 2
+_LATER_HOOKS = ("prepare-commit-msg", "commit-msg", "post-commit")
 _IDENTITY = re.compile(r"(.*) <(.*)> (.*)")
 
 
@@ -59,7 +60,11 @@ def run(
             return HookResult(status, written)
         copy.stage_in_commit(staged)
         # The hook's own files may have had others' lines in the copy, so the usual checks stay on for those.
-        return HookResult(0, sorted(staged.keys() - copy.unstaged))
+        return HookResult(0, sorted(staged.keys() - copy.unstaged), _do_later_hooks_stash(here))
+
+
+def _do_later_hooks_stash(here: Checkout) -> bool:
+    return any(project_hooks.always_stashes(project_hooks.script_for(here, name)) for name in _LATER_HOOKS)
 
 
 def _variables_from_git(commit: StagedCommit) -> dict[str, str]:

@@ -16,6 +16,7 @@ MINE = numbered().replace("line 6\n", "by ana\n")
 @pytest.fixture
 def repo(box):
     """You and ana have changed neighbouring lines of one file."""
+    box.env["TMPDIR"] = str(box.home)
     made = Recorded(box, {"a": numbered(), "b": "b\n", "gone": "x\n"})
     made.edit("you", "a", "line 5\n", "by hand\n")
     made.edit("ana", "a", "line 6\n", "by ana\n")
@@ -108,7 +109,7 @@ def test_an_interruption_leaves_no_lock_and_an_index_that_fits_head(repo, hook, 
     before = state(repo)
     words = [PROGRAMS / "synapse-git", "commit", "-m", "x", "--of", "ana"]
     with subprocess.Popen(words, cwd=repo.root, env=repo.box.env, stderr=subprocess.PIPE, process_group=0) as child:
-        assert child.stderr.readline() == b"waiting\n"
+        assert b"waiting\n" in child.stderr  # it reads up to that line
         os.killpg(child.pid, number)
     assert repo.status() == [" M a"] and state(repo)[2:] == before[2:]
     if hook == "pre-commit":

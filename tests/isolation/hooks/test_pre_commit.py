@@ -1,5 +1,8 @@
 """The pre-commit hook of a partial commit runs in a private copy."""
 
+import json
+import sys
+
 import pytest
 
 from tests.changes.recorded import Recorded, numbered
@@ -100,3 +103,14 @@ def test_the_hooks_run_neither_counts_as_a_test_nor_spoils_one(repo):
     repo.synapse("alone", "--of", "ana", "--", "true")
     assert repo.box.synapse(*COMMIT).code == 1
     assert repo.box.synapse(*tested).code == 0
+
+
+def test_the_pre_commit_framework_hides_nothing_for_commit_msg_either(repo):
+    entry = f"""sh -c 'grep "by bob" "{repo.root}/a" >>~/seen'"""
+    check = {"id": "read", "name": "read", "language": "system", "entry": entry, "require_serial": True}
+    repo.write("ana", ".pre-commit-config.yaml", json.dumps({"repos": [{"repo": "local", "hooks": [check]}]}))
+    repo.run("bob", "rm gone")
+    repo.box.done(sys.executable, "-m", "pre_commit", "install", "-t", "pre-commit", "-t", "commit-msg")
+    repo.synapse(*COMMIT)
+    assert (repo.box.home / "seen").read_text() == "by bob\n" * 2
+    assert repo.status() == [" M a", " D gone"]
