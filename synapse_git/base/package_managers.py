@@ -137,3 +137,10 @@ def is_manifest_of(path: str, lock_file: str) -> bool:
     manager = of_lock_file(lock_file)
     project = posixpath.join(posixpath.dirname(lock_file), "")
     return manager is not None and path.startswith(project) and manager.has_manifest(path)
+
+
+def manifests_beside(lock_file: str) -> list[str]:
+    """List the paths that the project's own manifest may have, as far as its name is fixed."""
+    manager = of_lock_file(lock_file)
+    names = manager.manifests.split() if manager else []
+    return [posixpath.join(posixpath.dirname(lock_file), name) for name in names if "*" not in name]
