@@ -41,6 +41,11 @@ def taken_twice(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[tupl
     ]
 
 
+def share_numbers(paths: Collection[str]) -> bool:
+    """Do different files among these have one number? Then it may be no sequence number."""
+    return any(len(set(map(_stem, group))) > 1 for group in taken(dict.fromkeys(paths, "A")).values())
+
+
 def are_different(ours: Collection[str], theirs: Collection[str]) -> bool:
     """Do the names differ in more than their extensions?"""
     return set(map(_stem, ours)).isdisjoint(map(_stem, theirs))

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from synapse_git.changes.dividing.imports import CutImports
 
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
+_COMMENT = re.compile(rb"\s*(#(?!include|\[)|//(?!go:embed)|/\*|\* |-- |<!--)")
 _TOP_LEVEL = re.compile(rb"^(?=\w)", re.MULTILINE)
 # Here the files of a package see each other's names without an import.
 _PACKAGE_SCOPED = ("Go", "Java")
@@ -235,7 +236,8 @@ class _Family:
     def _lost_import(self, cut: Cut, use: Mention) -> _Lost | None:
         suppliers = self._imports().suppliers(cut, use.specifier, use.name) if use.specifier else None
         if suppliers is None:
-            return self._lost_by_file_name(cut, use)
+            lost = self._lost_by_file_name(cut, use)
+            return None if lost and _is_from_another_package(cut, use, lost.cut.path) else lost
         for supplier in suppliers:
             for roles in (_DEFINING, (Role.EXPORTS,), (Role.OFFERS,)):
                 if lost := self._lost_in([supplier], use.name, roles):
@@ -342,6 +344,16 @@ def _tie(cut: Cut, index: int, name: str, lost: _Lost) -> Tie:
     return Tie(cut.path, cut.line_number(index), "name", kept or definers[0], left_out | definers[1], detail)
 
 
+def _is_from_another_package(cut: Cut, use: Mention, path: str) -> bool:
+    """After ``from django.db import migrations``, that name does not mean a directory of the project."""
+    if use.specifier or parsers.family(cut.path) != "Python":
+        return False
+    origins = {mention.specifier for mention in cut.result.source.mentions([use.module]) if mention.specifier}
+    packages = {origin.partition(".")[0] for origin in origins}
+    is_relative = "" in packages
+    return bool(packages) and not is_relative and packages.isdisjoint(path.split("/"))
+
+
 def _has_wildcard(cut: Cut) -> bool:
     return any(_STAR_IMPORT.search(version.content) for version in (cut.result, cut.whole))
 
@@ -351,6 +363,14 @@ def _brought_lines(cut: Cut) -> Iterator[int]:
     for index in cut.result.indexes:
         line = cut.lines[index]
         if line.removed_by or (cut.may_depend and line.added_by and cut.stays(line.added_by)):
+            yield index
+
+
+def added_code(cut: Cut) -> Iterator[int]:
+    """The indexes of the lines that the changes which stay have added, without comments."""
+    for index in _brought_lines(cut) if cut.may_depend else ():
+        line = cut.lines[index]
+        if line.added_by and cut.stays(line.added_by) and not _COMMENT.match(line.text):
             yield index
 
 
