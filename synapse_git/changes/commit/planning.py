@@ -15,7 +15,7 @@ from synapse_git.changes.turns import gaps
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import EXECUTABLE, FileWork, Work, by, matches, names_of
-from synapse_git.history.lines import import_owners, line_owners, line_refactorings
+from synapse_git.history.lines import extensions, import_owners, line_owners, line_refactorings
 from synapse_git.history.lines.line_matching import without_end
 from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers
 
@@ -191,10 +191,11 @@ def _of_whole_file(part: Part, chosen: Chosen) -> Iterator[Tie]:
 
 
 def _outdated_lines(file: FileWork, cut: Cut, request: Request) -> Sequence[Tie]:
-    """A line that another writer has rewritten may have been a secret or a bug, so its text is not committed."""
+    """A line that another writer has corrected may have been a secret or a bug, so its text is not committed."""
     lines = cut.lines
     existing = {without_end(line.text) for line in lines if line.is_moved or not (line.added_by and line.removed_by)}
     harmless = {*line_refactorings.replaced(lines), *import_owners.built_on(lines, with_retractions=True)}
+    harmless |= extensions.committable(lines)
     # The text from before a rename is not among these.
     rewritten = {line.text for line in file.owned.lines or () if line.removed_by}
     for index in cut.result.indexes:

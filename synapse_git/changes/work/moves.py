@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.work import separation
-from synapse_git.history.lines import import_owners, line_matching, line_owners
+from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners
 from synapse_git.history.lines.equal_blocks import code_of
 from synapse_git.history.lines.line_matching import indentation, is_significant
 from synapse_git.history.lines.line_order import overlap
@@ -207,14 +207,14 @@ def _identity(writer: Writer) -> str:
 def joined_files(files: Mapping[str, Sequence[Line]], chosen: Chosen) -> dict[str, Writers]:
     """By path, the other writers whose changes there can only be committed together with those of the chosen ones.
 
-    That is so where one has rewritten a line of the other, and at both ends of a move of code that the other edited.
+    That is so where one has corrected a line of the other, and at both ends of a move of code that the other edited.
     """
     together: list[tuple[str, Writers]] = []
     for path, recorded in files.items():
         lines = separation.as_committed(recorded, lambda _: True)
-        imports = {lines[index] for index in import_owners.built_on(lines)}
+        extended = {lines[index] for index in import_owners.built_on(lines) | extensions.committable(lines)}
         for span in separation.blocks(lines):
-            rewritten = separation.rewritten(lines[span.start : span.stop]) - imports
+            rewritten = separation.rewritten(lines[span.start : span.stop]) - extended
             together += [(path, line.added_by | line.removed_by) for line in rewritten]
     for move in shared_moves(files):
         if editors := move.edits():

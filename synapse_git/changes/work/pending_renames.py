@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from synapse_git.changes.work import pending_layouts
 from synapse_git.changes.work.other_files import OtherFile, OtherFiles
 from synapse_git.history.lines import line_owners, line_renames
 from synapse_git.history.lines.line_order import overlap
@@ -13,12 +14,13 @@ from synapse_git.history.lines.writers import Chosen, Writers
 
 
 def left_out(lines: Sequence[Line], chosen: Chosen, files: OtherFiles) -> Sequence[Line]:
-    """``lines``, in which the chosen writers have their texts from before the pending renames of others.
+    """``lines``, in which the chosen writers have their texts from before the pending renames and layouts of others.
 
     A rename is pending while it has an uncommitted change to a line of HEAD. Any other is committed already, or
     concerns only uncommitted code, and so is whole with the new name.
     """
-    if not _renames_by_others(lines, chosen):
+    layouts = pending_layouts.find(lines, chosen)
+    if not layouts and not _renames_by_others(lines, chosen):
         return lines
     touch_ups = []
     for file in files():
@@ -27,6 +29,8 @@ def left_out(lines: Sequence[Line], chosen: Chosen, files: OtherFiles) -> Sequen
     pending = _pending(touch_ups, files())
 
     def is_separate(line: Line, touch_up: TouchUp) -> bool:
+        if not touch_up.renames():
+            return touch_up in layouts and any(map(chosen, line.added_by))
         return _is_by_another(line, touch_up, chosen) and pending.issuperset(touch_up.renames())
 
     return line_renames.separated(lines, is_separate)

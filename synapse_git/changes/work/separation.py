@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.work import json_commas
 from synapse_git.history.lines import (
+    extensions,
     line_matching,
     line_order,
     line_owners,
@@ -123,7 +124,7 @@ def _only_deleted(lines: Sequence[Line]) -> set[int]:
     for index in line_refactorings.replaced(lines) if deleted else ():
         if lines[index].added_by != lines[index].removed_by:
             deleted.discard(index)
-    return deleted
+    return deleted and deleted - extensions.extended(lines)
 
 
 def as_committed(lines: Sequence[Line], chosen: Chosen, needed: Collection[Line] = ()) -> list[Line]:

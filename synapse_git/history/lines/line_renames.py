@@ -1,4 +1,4 @@
-"""Separate a rename from the uncommitted lines of another writer that it has touched up. Pure."""
+"""Separate a rename or a new layout from the uncommitted lines of another writer that it has touched up. Pure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writers
 
 IsSeparate = Callable[[Line, TouchUp], bool]
-"""Is this rename in this line to be a change of its own?"""
+"""Is this touch-up of this line to be a change of its own?"""
 
 
 def separated(lines: Sequence[Line], is_separate: IsSeparate) -> list[Line]:
@@ -43,7 +43,7 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     earlier = [group[0]._replace(text=text, touch_up=old) for text, old in zip(texts, touch_up.earlier, strict=True)]
     earlier = separated(earlier, is_separate)
     renamers = next((line.removed_by for line in earlier if line.removed_by), None)
-    if renamers is None and not touch_up.renames():
+    if renamers is None and not is_separate(group[0], touch_up):
         return group
     renamers = renamers or touch_up.by
     written = [line._replace(removed_by=renamers) for line in earlier if line.added_by == group[0].added_by]

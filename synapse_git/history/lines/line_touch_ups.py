@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.history.lines.line_matching import DECLARATIONS, indentation, meaning, strings, unwrapped
+from synapse_git.history.lines.line_matching import DECLARATIONS, fingerprint, indentation, meaning, strings, unwrapped
 from synapse_git.history.lines.writers import Writers
 
 # These are compiled at their first use. Most commands load this module only to decode a `TouchUp`.
@@ -57,6 +57,15 @@ class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
         for touch_up in filter(None, self.earlier):
             yield from touch_up.with_earlier()
 
+    @property
+    def indents(self) -> bool:
+        """Has it changed the depth of the first line?"""
+        return indentation(self.before[0]) != indentation(self.after[0])
+
+    @property
+    def wraps(self) -> bool:
+        return len(self.after) > len(self.before)
+
     def swaps(self) -> list[Swap]:
         """Empty if only the layout has changed."""
         return _swaps(b" ".join(self.before), b" ".join(self.after))
@@ -73,6 +82,11 @@ def names_in(text: bytes) -> set[bytes]:
 def shape(line: bytes) -> tuple[bytes, ...]:
     """What no touch-up of a single line changes."""
     return meaning(_masked(line))
+
+
+def is_shape_in(line: bytes, texts: Iterable[bytes]) -> bool:
+    """Do ``texts`` have ``line`` in one piece, apart from names and layout?"""
+    return fingerprint(_masked(line)) in fingerprint(_masked(b" ".join(texts)))
 
 
 def swaps(old: bytes, new: bytes) -> list[Swap] | None:

@@ -6,11 +6,11 @@ A new diff may align equal or moved lines in another way than their writers did.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import combinations
 
 from synapse_git.history.lines import import_owners, line_matching, line_owners, line_refactorings, line_renames
-from synapse_git.history.lines.line_matching import fingerprint
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writers
@@ -23,13 +23,14 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     """The same file once HEAD has ``head``. What still differs keeps its owners and its order."""
     if (result := _by_writers(lines, head)) is not None:
         return result
-    # A commit may have taken a line without another's rename, or only some names of an import.
+    # A commit may have taken a line without another's rename or layout, or only some names of an import.
     # A line that it has moved is new only if the removed ones are not counted. That is tried, but never assumed.
     unchanged = [line.text for line in lines if not line_owners.is_changed(line)]
+    layouts = _layouts_left_out(lines, head)
     attempts = []
     for old_texts in (_head_of(lines), unchanged):
         gained = Counter(map(fingerprint, head)) - Counter(map(fingerprint, old_texts))
-        restated = import_owners.by_way_of(_with_renames_left_out(lines, gained), head, is_head=True)
+        restated = import_owners.by_way_of(_with_touch_ups_left_out(lines, gained, layouts), head, is_head=True)
         if restated != lines and (result := _by_writers(restated, head)) is not None:
             return result
         attempts.append(restated)
@@ -56,10 +57,39 @@ def _by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | No
     return None
 
 
-def _with_renames_left_out(lines: Sequence[Line], gained: Collection[bytes]) -> list[Line]:
-    """Where HEAD has gained a line as it was before a rename, the renamed line is the renamer's."""
+def _layouts_left_out(lines: Sequence[Line], head: Sequence[bytes]) -> set[TouchUp]:
+    """Find the indentations and wraps of the lines that HEAD has gained without them."""
+    by_writers = defaultdict[tuple[Writers, Writers], list[TouchUp]](list)
+    for line, touch_up in line_owners.touch_ups(lines):
+        if touch_up.indents or touch_up.wraps:
+            by_writers[line.added_by, touch_up.by].append(touch_up)
+    if not by_writers:
+        return set()
+    in_head = _without_endings(head)
+    gained = _without_endings(text for hunk in line_matching.hunks(_head_of(lines), head) for text in hunk.new)
+
+    def is_evident(touch_up: TouchUp) -> bool:
+        before, after = _without_endings(touch_up.before), _without_endings(touch_up.after)
+        return any(map(is_significant, before & gained)) and not after <= gained
+
+    found: set[TouchUp] = set()
+    for touch_ups in by_writers.values():
+        # One line speaks for the others, since a diff may miss those that read like a line of the old HEAD.
+        if any(map(is_evident, touch_ups)):
+            found.update(touch_up for touch_up in touch_ups if _without_endings(touch_up.before) <= in_head)
+    return found
+
+
+def _without_endings(texts: Iterable[bytes]) -> set[bytes]:
+    return {text.rstrip(b",\r\n") for text in texts}
+
+
+def _with_touch_ups_left_out(lines: Sequence[Line], gained: Collection[bytes], layouts: set[TouchUp]) -> list[Line]:
+    """Where HEAD has gained a line as it was before a touch-up, give the later text to the later writer."""
 
     def is_separate(_: Line, touch_up: TouchUp) -> bool:
+        if not touch_up.renames():
+            return touch_up in layouts
         for step in touch_up.with_earlier():
             before, after = set(map(fingerprint, step.before)), set(map(fingerprint, step.after))
             has_old_text = any(text in gained for text in before - after)

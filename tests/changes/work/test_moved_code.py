@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.changes.dividing.test_ties import plan
 from tests.changes.recorded import Recorded
 
 LOAD = """\
@@ -61,14 +62,15 @@ def test_a_changed_line_of_head_is_not_left_behind_at_its_old_place(box, repo, d
     assert (repo.git("show", "HEAD:m.py"), repo.status()) == (written, [])
 
 
-def test_a_changed_line_of_head_is_indented_with_the_code_around_it(box, repo):
+@pytest.mark.parametrize(("first", "second"), [("ana", "bob"), ("bob", "ana")])
+def test_a_changed_line_of_head_is_indented_with_the_code_around_it(repo, first, second):
     old, new = "return rows", "return sorted(rows)"
     repo.edit("ana", "m.py", old, new)
     repo.write("bob", "m.py", indent(LOAD.replace(old, new))["m.py"])
-    assert box.synapse("commit", "-m", "x", "--of", "ana").code == 1
-    repo.synapse("commit", "-m", "x", "--of", "bob")
-    assert repo.git("show", "HEAD:m.py") == indent(LOAD)["m.py"]
-    repo.synapse("commit", "-m", "x", "--of", "ana")
+    alone = {"ana": LOAD.replace(old, new) + REST, "bob": indent(LOAD)["m.py"]}
+    repo.synapse("commit", "-m", "x", "--of", first)
+    assert repo.git("show", "HEAD:m.py") == alone[first]
+    repo.synapse("commit", "-m", "x", "--of", second)
     assert repo.status() == []
 
 
@@ -120,7 +122,10 @@ def test_a_line_in_dedented_code_is_not_put_outside_its_block(box, dedents_first
     repo.write(*(("bob", "m.py", FLAT) if dedents_first else ("ana", "m.py", NESTED + "            charge(item)\n")))
     repo.write("ana" if dedents_first else "bob", "m.py", FLAT + "        charge(item)\n")
 
-    assert "build on uncommitted ones of bob" in box.synapse("commit", "-m", "x", "--of", "ana").err
+    if dedents_first:
+        assert "build on uncommitted ones of bob" in box.synapse("commit", "-m", "x", "--of", "ana").err
+    else:
+        assert plan(repo, "ana").parts[0].blob.content.decode() == NESTED + "            charge(item)\n"
     assert repo.undo("bob", dry_run=True).refused == dedents_first
 
     repo.synapse("commit", "-m", "x", "--of", "bob")

@@ -1,0 +1,127 @@
+"""Read a few lines of any language as nested lists of items, such as statements and arguments. Pure.
+
+No parser could do that: the lines are a fragment, and their brackets need not match.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+# These are compiled at their first use, since most commands compare no words.
+_STRING = rb"""(?<!\w)[bBfFrRuU]{0,2}(?:"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
+# In Python, `//` divides. It begins a comment only where no operand is before it, or where words follow.
+_SLASHES = rb"(?:^|(?<=[;,{(\[]))\s*//|\s//(?= ?[A-Za-z]+:? [A-Za-z])"
+_COMMENT = rb"\s*/\*.*?\*/|(?:%b|(?:^|\s)(?:#+\s|/\*|<!--|-- )).*" % _SLASHES
+_WORD = rb"\d+\.\d[\w.]*|[\w$\x80-\xff]+"
+_TOKEN = rb"""(%b)|("{3}|'{3}|%b|%b|[-=]>|[<>=!]=+|\S)""" % (_COMMENT, _STRING, _WORD)
+_OPENS_BLOCK = rb"(?:\)|=>|\b(?:else|try|catch|finally|do)|^\s*(?:if|for|while)\b.*)\s*\{\s*$"
+_CONTINUES = rb"\s*(?:\.\w|&&|\|\||and\b|or\b)"
+_OPENERS = (b"(", b"[", b"{")
+_CLOSERS = (b")", b"]", b"}")
+_SEPARATORS = (b",", b";")
+
+
+@dataclass(eq=False)
+class Token:
+    """A word, a string, a sign, or a pair of brackets with the ``items`` in it. ``row``: the index of its line."""
+
+    text: bytes
+    row: int
+    items: list[list[Token]] = field(default_factory=list)
+
+    @property
+    def is_word(self) -> bool:
+        return re.fullmatch(_WORD, self.text) is not None
+
+    @property
+    def is_string(self) -> bool:
+        return len(self.text) > 1 and self.text.endswith(b'"')
+
+
+Item = list[Token]
+
+
+def read(texts: Sequence[bytes]) -> list[Item]:
+    """Split lines into their outermost items. Layout and comments are left out."""
+    reader = _Reader()
+    for row, text in enumerate(texts):
+        reader.add_line(row, text)
+    return reader.root.items
+
+
+def tokens(items: Sequence[Item]) -> Iterator[Token]:
+    """Yield the tokens at all depths, in the order of the text."""
+    pending = [token for item in items for token in item][::-1]
+    while pending:
+        token = pending.pop()
+        yield token
+        for item in reversed(token.items):
+            pending += reversed(item)
+
+
+def split_comment(text: bytes) -> tuple[bytes, bytes]:
+    """Split a line into its code and its comments."""
+    comments = [comment for comment, _ in re.findall(_TOKEN, text) if comment]
+    for comment in comments:
+        text = text.replace(comment, b" ")
+    return text, b" ".join(comments)
+
+
+def count_words(texts: Sequence[bytes]) -> int:
+    return len(re.findall(_WORD, b" ".join(texts)))
+
+
+def without_strings(text: bytes) -> bytes:
+    return re.sub(_STRING, b'""', text)
+
+
+class _Reader:
+    def __init__(self) -> None:
+        self.root = Token(b"", 0, [[]])
+        # Each open bracket, with the token that gets its items. One that is only layout has the outer token.
+        self._open = [(b"{", self.root)]
+
+    def add_line(self, row: int, text: bytes) -> None:
+        bracket, _ = self._open[-1]
+        if bracket == b"{" and not re.match(_CONTINUES, text):
+            self._end_item()
+        parts = [part for _, part in re.findall(_TOKEN, text) if part]
+        for position, part in enumerate(parts, start=1):
+            is_last = position == len(parts)
+            if part in _SEPARATORS:
+                self._end_item()
+            elif part in _CLOSERS:
+                self._close(part)
+            elif is_last and part in _OPENERS and _ends_with_layout_bracket(text):
+                self._open.append((part, self._parent))
+            elif not (is_last and part == b"\\"):
+                self._add(Token(part.replace(b"'", b'"'), row))
+
+    @property
+    def _parent(self) -> Token:
+        return self._open[-1][1]
+
+    def _add(self, token: Token) -> None:
+        self._parent.items[-1].append(token)
+        if token.text in _OPENERS:
+            token.items.append([])
+            self._open.append((token.text, token))
+
+    def _end_item(self) -> None:
+        if self._parent.items[-1]:
+            self._parent.items.append([])
+
+    def _close(self, closer: bytes) -> None:
+        if len(self._open) == 1:  # it was opened above the fragment
+            self._end_item()
+            return
+        _, closed = self._open.pop()
+        if closed is not self._parent:
+            closed.text += closer
+
+
+def _ends_with_layout_bracket(text: bytes) -> bool:
+    """Does the line open a block of statements, or a parenthesis that only wraps a long expression?"""
+    return text.rstrip().endswith(b" (") or re.search(_OPENS_BLOCK, text) is not None

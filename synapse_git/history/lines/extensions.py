@@ -1,0 +1,143 @@
+"""Find the uncommitted lines of agents that other agents have extended, and not corrected. Pure.
+
+An extension is recorded like any replacement: the earlier line stays in the list, as removed by the later writer.
+`kept_words` judges it by the present text each time, so that a later correction also counts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from synapse_git.history.lines import kept_words
+from synapse_git.history.lines.kept_words import Change, Texts
+from synapse_git.history.lines.line_matching import is_significant
+from synapse_git.history.lines.line_order import Marked, overlap
+from synapse_git.history.lines.writers import Writers
+
+
+def are_agents(writers: Writers) -> bool:
+    """Is each of ``writers`` known to be one agent?"""
+    return bool(writers) and all(
+        writer.agents and not writer.is_uncertain and writer.how != "git" for writer in writers
+    )
+
+
+def extended(lines: Sequence[Marked]) -> set[int]:
+    """Find the indexes of the replaced lines of which the file still has all that their writer did."""
+    return _find(lines, _own_change)
+
+
+def committable(lines: Sequence[Marked]) -> set[int]:
+    """Find those of the `extended` lines that have no corrected word of a still earlier writer either."""
+    found = extended(lines)
+    return found and found & _find(lines, _change_since_head)
+
+
+def extended_by(lines: Sequence[Marked], hunk: range, indexes: Iterable[int], new: Sequence[bytes]) -> set[int]:
+    """Find those of the lines at ``indexes`` that are only extended if ``new`` replaces the lines of ``hunk``."""
+    region = _region(lines, hunk)
+    old = [index for index in hunk if not lines[index].removed_by]
+    by_adders: dict[Writers, set[int]] = {}
+    for index in indexes:
+        by_adders.setdefault(lines[index].added_by, set()).add(index)
+    found: set[int] = set()
+    for adders, judged in by_adders.items():
+        if are_agents(adders):
+            found |= _judge(lines, _own_change(lines, region, adders), judged, old, tuple(new))
+    return found
+
+
+def later_writers(lines: Sequence[Marked], indexes: Iterable[int]) -> dict[int, Writers]:
+    """For each of these removed lines, find its removers, and all who have replaced their lines there in turn."""
+    found: dict[int, Writers] = {}
+    for region, group in _groups(lines, indexes):
+        found |= dict.fromkeys(group, _heirs(lines, region, lines[group[0]].removed_by))
+    return found
+
+
+# The indexes of the lines that a change has replaced, and of those that it has written.
+_Sides = tuple[list[int], list[int]]
+
+
+def _find(lines: Sequence[Marked], change_of: Callable[[Sequence[Marked], range, Writers], _Sides]) -> set[int]:
+    replaced = [index for index, line in enumerate(lines) if line.removed_by and line.added_by and not line.is_crossing]
+    found: set[int] = set()
+    for region, group in _groups(lines, replaced):
+        adders, removers = lines[group[0]].added_by, lines[group[0]].removed_by
+        if not are_agents(adders | removers):
+            continue
+        heirs = _heirs(lines, region, removers)
+        old = [index for index in region if overlap(lines[index].removed_by, removers)]
+        new = []
+        for index in region:
+            line = lines[index]
+            # The first writer is an heir too if it has written again. Its lines above have replaced none of these.
+            is_earlier = index < old[0] and overlap(line.added_by, adders)
+            if overlap(line.added_by, heirs) and not line.removed_by and not is_earlier:
+                new.append(line.text)
+        found |= _judge(lines, change_of(lines, region, adders), set(group), old, tuple(new))
+    return found
+
+
+def _judge(lines: Sequence[Marked], sides: _Sides, judged: set[int], old: Sequence[int], new: Texts) -> set[int]:
+    replaced, written = sides
+    written_rows = {index: row for row, index in enumerate(written)}
+    rows = tuple((row, written_rows[index]) for row, index in enumerate(old) if index in judged)
+    change = Change(_texts(lines, replaced), _texts(lines, written))
+    return {old[row] for row in kept_words.extended_rows(change, _texts(lines, old), rows, new)}
+
+
+def _own_change(lines: Sequence[Marked], region: range, writers: Writers) -> _Sides:
+    replaced = [index for index in region if overlap(lines[index].removed_by, writers)]
+    written = [index for index in region if overlap(lines[index].added_by, writers)]
+    return replaced, written
+
+
+def _change_since_head(lines: Sequence[Marked], region: range, writers: Writers) -> _Sides:
+    """As if ``writers`` had also made the changes that they have built on."""
+    _, written = _own_change(lines, region, writers)
+    earlier = _reachable(writers, {(lines[index].removed_by, lines[index].added_by) for index in region})
+    replaced = [index for index in region if not lines[index].added_by and overlap(lines[index].removed_by, earlier)]
+    return replaced, written
+
+
+def _heirs(lines: Sequence[Marked], region: range, removers: Writers) -> Writers:
+    return _reachable(removers, {(lines[index].added_by, lines[index].removed_by) for index in region})
+
+
+def _reachable(start: Writers, steps: set[tuple[Writers, Writers]]) -> Writers:
+    while True:
+        further = start.union(*(target for source, target in steps if overlap(source, start)))
+        if further == start:
+            return start
+        start = further
+
+
+def _groups(lines: Sequence[Marked], indexes: Iterable[int]) -> Iterator[tuple[range, list[int]]]:
+    """Group lines by their region, adders and removers. Yield each group with its region."""
+    groups: dict[tuple[range, Writers, Writers], list[int]] = {}
+    region = range(0)
+    for index in indexes:
+        if index not in region:
+            region = _region(lines, range(index, index + 1))
+        groups.setdefault((region, lines[index].added_by, lines[index].removed_by), []).append(index)
+    for (region, _, _), group in groups.items():
+        yield region, group
+
+
+def _region(lines: Sequence[Marked], inner: range) -> range:
+    """Widen ``inner`` to all changed lines around it. A blank line or a bracket does not part them."""
+
+    def belongs(line: Marked) -> bool:
+        return bool(line.added_by or line.removed_by) or not is_significant(line.text)
+
+    start, end = inner.start, inner.stop
+    while start and belongs(lines[start - 1]):
+        start -= 1
+    while end < len(lines) and belongs(lines[end]):
+        end += 1
+    return range(start, end)
+
+
+def _texts(lines: Sequence[Marked], indexes: Iterable[int]) -> Texts:
+    return tuple(lines[index].text for index in indexes)

@@ -1,0 +1,252 @@
+"""The one test that tells an extension of a writer's lines from a correction. Pure.
+
+An extension adds whole arguments, items or statements, changes the layout, or changes words that the writer did not
+add. All words that it added stay, in their order, outside of comments, and with no new operator or call around them.
+Nothing that it took out is back. In prose, any words but a negation may come between its words.
+
+In doubt a change is a correction. That costs a wait, while a false extension could commit a secret or a bug.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import lru_cache
+from typing import NamedTuple
+
+from synapse_git.history.lines import code_items
+from synapse_git.history.lines.code_items import Item, Token
+
+Texts = tuple[bytes, ...]
+
+_OPERATOR_WORDS = rb"(?i:not|and|or|xor|in|is|if|else|unless|for|await|new|typeof|instanceof|lambda|yield|as)"
+_KEYWORDS = rb"\b(?:%b|from|import|return|raise|throw|assert|async|def|class|while|elif|with)\b" % _OPERATOR_WORDS
+_SENTENCE = rb"(?:^|\s)(?:[A-Za-z\x80-\xff]+:? ){2}[A-Za-z\x80-\xff]+[,:]?(?:\s|$)|[^.\s]\.(?:\s|\"+$|$)"
+_CODE_SIGNS = rb"=|\w[(\[]|[;{]\s*$"
+_NEGATIONS = (b"not", b"no", b"never", b"don't", b"without")
+# These join names, and compute nothing.
+_JOINERS = (b".", b":", b"=", b"->")
+# Bounds on the quadratic steps and on recursion.
+_MAX_BYTES = 40_000
+_MAX_COMPARED_PAIRS = 1_000_000
+_MAX_DEPTH = 30
+
+
+class Change(NamedTuple):
+    """A writer has put the lines ``written`` in the place of ``replaced``."""
+
+    replaced: Texts
+    written: Texts
+
+
+@lru_cache(maxsize=256)
+def extended_rows(change: Change, old: Texts, rows: tuple[tuple[int, int], ...], new: Texts) -> frozenset[int]:
+    """Find the writer's lines that are only extended where ``old`` becomes ``new``, as indexes into ``old``.
+
+    ``rows``: for each line to be judged, its index in ``old`` and in ``change.written``.
+    """
+    if not new or max(sum(map(len, texts)) for texts in (old, new)) > _MAX_BYTES:
+        return frozenset()
+    old_items, new_items = code_items.read(old), code_items.read(new)
+    old_code, new_code = list(code_items.tokens(old_items)), list(code_items.tokens(new_items))
+    prose_rows = {row for row, _ in rows if _is_prose(old[row])}
+    in_code = _Authorship(_code(change.replaced), _code(change.written))
+    own_code = [token for token in in_code.own_among(old_code, rows) if token.row not in prose_rows]
+    in_prose = _Authorship(_words(change.replaced), _words(change.written))
+    own_words = in_prose.own_among(_words(old), rows)
+    own_prose = [word for word in own_words if word.row in prose_rows or word.text.startswith(b"#")]
+
+    gone, gained = _counts(old_code) - _counts(new_code), _counts(new_code) - _counts(old_code)
+    corrected = _Matcher(set(own_code), gone).corrected_rows(old_items, new_items)
+    corrected.update(word.row for word in _missing(own_prose, _words(new)))
+    corrected.update(row for row, written_row in rows if in_code.is_taken_back(written_row, gained))
+
+    with_own_words = {token.row for token in (*own_code, *own_prose)}
+    # In its other lines, the writer has only changed the layout or removed words. Those must not just vanish.
+    others = {row for row, _ in rows} - with_own_words
+    for row, tokens in _by_row(old_code).items():
+        if row in others and 2 * (_counts(tokens) & gone).total() > len(tokens):
+            corrected.add(row)
+    if corrected:
+        return frozenset(with_own_words - corrected)
+    return frozenset(with_own_words | others)
+
+
+class _Authorship:
+    """Which tokens a writer has added with its change, and which it has removed with nothing in their place."""
+
+    def __init__(self, before: Sequence[Token], after: Sequence[Token]) -> None:
+        self._rows = _by_row(after)
+        self._inherited: set[Token] = set()
+        self._removals: list[tuple[int, Counter[bytes]]] = []
+        for is_equal, old, new in _compared(_texts(before), _texts(after)):
+            if is_equal and not _is_chance(before, old):
+                self._inherited.update(after[new])
+            elif after and not after[new]:
+                self._removals.append((after[max(new.start - 1, 0)].row, _counts(before[old])))
+
+    def own_among(self, tokens: Sequence[Token], rows: Iterable[tuple[int, int]]) -> list[Token]:
+        """Select the added tokens in another reading of the same lines. ``rows``: as in `extended_rows`."""
+        by_row = _by_row(tokens)
+        own = []
+        for row, written_row in rows:
+            for token, written in zip(by_row.get(row, ()), self._rows.get(written_row, ()), strict=True):
+                if written not in self._inherited:
+                    own.append(token)
+        return own
+
+    def is_taken_back(self, row: int, gained: Counter[bytes]) -> bool:
+        return any(place == row and removed <= gained for place, removed in self._removals)
+
+
+def _is_chance(tokens: Sequence[Token], equal: slice) -> bool:
+    """One equal token in the middle of a change says nothing about where it came from."""
+    return equal.stop - equal.start == 1 and equal.start > 0 and equal.stop < len(tokens)
+
+
+class _Matcher:
+    """Looks for the items with a writer's ``own`` tokens. ``gone``: the texts of which the new lines have fewer."""
+
+    def __init__(self, own: set[Token], gone: Collection[bytes]) -> None:
+        self._own = own
+        self._gone = gone
+
+    def corrected_rows(self, old: Sequence[Item], new: Sequence[Item], depth: int = 0) -> set[int]:
+        """Find the rows of the own tokens whose items are not among ``new``, in their order."""
+        contents = [set(map(_kind, code_items.tokens([item]))) for item in new]
+        rows: set[int] = set()
+        start = 0
+        for item in old:
+            own = self._own_in(item)
+            if not own:
+                continue
+            needed = set(map(_kind, own))
+            for index in range(start, len(new)):
+                if depth < _MAX_DEPTH and needed <= contents[index] and self._is_kept(item, new[index], depth):
+                    start = index + 1
+                    break
+            else:
+                rows.update(token.row for token in own)
+        return rows
+
+    def _own_in(self, item: Item) -> set[Token]:
+        return self._own.intersection(code_items.tokens([item]))
+
+    def _is_kept(self, old: Item, new: Item, depth: int) -> bool:
+        for is_equal, in_old, in_new in _compared([*map(_kind, old)], [*map(_kind, new)]):
+            if is_equal:
+                pairs = zip(old[in_old], new[in_new], strict=True)
+                is_kept = all(self._has_content(before, after, depth) for before, after in pairs)
+            elif old[in_old]:
+                is_kept = self._may_replace(old[in_old], new[in_new])
+            else:
+                is_kept = self._may_insert(old, in_old.start, new[in_new])
+            if not is_kept:
+                return False
+        return True
+
+    def _has_content(self, old: Token, new: Token, depth: int) -> bool:
+        if old.text == new.text:
+            return not self.corrected_rows(old.items, new.items, depth + 1)
+        return self._may_replace([old], [new]) or _has_more_items(old.text, new.text)
+
+    def _may_replace(self, old: Item, new: Item) -> bool:
+        # If the old name is still there, this is another item: `retries=3` is not kept in `retries=5, timeout=3`.
+        is_elsewhere = any(token.text not in self._gone for token in old if token.is_word or token.is_string)
+        return not (is_elsewhere or self._own_in(old) or any(map(_is_operator, new)))
+
+    def _may_insert(self, old: Item, at: int, new: Item) -> bool:
+        if at == len(old) and _are_plain_arguments(new):
+            return True
+        neighbours = old[max(at - 1, 0) : at + 1]
+        if not self._own.isdisjoint(neighbours):
+            return False
+        is_return_type = new[0].text == b"->" and old[-1].text == b":"
+        is_attribute = new[0].text == b"." and bool(self._own_in(old[:at]))
+        return is_return_type or not (is_attribute or any(map(_is_operator, new)))
+
+
+def _are_plain_arguments(tokens: Item) -> bool:
+    """Are these more items of a list that has spaces for commas, as in a Makefile?"""
+    return tokens[0].is_word and not any(map(_is_operator, tokens))
+
+
+def _is_operator(token: Token) -> bool:
+    if token.is_word:
+        return re.fullmatch(_OPERATOR_WORDS, token.text) is not None
+    return not token.is_string and token.text not in _JOINERS
+
+
+def _has_more_items(old: bytes, new: bytes) -> bool:
+    """Is the string ``new`` the list in ``old`` with more items at its end, as in the text of a `repr`?"""
+    start = old.rstrip(b'")]>')
+    return b", " in start and new.startswith(start + b", ") and new.endswith(old[len(start) :])
+
+
+def _is_prose(text: bytes) -> bool:
+    code, _ = code_items.split_comment(text)
+    code = re.sub(rb"`+[^`]*`+", b"quoted", code_items.without_strings(code.replace(b'"""', b"")))
+    return not re.search(_CODE_SIGNS, code) and re.search(_SENTENCE, re.sub(_KEYWORDS, b"?", code)) is not None
+
+
+def _words(texts: Texts) -> list[Token]:
+    """Read lines as prose. A word in a comment begins with `#`, and one after a negation ends with `!`."""
+    words = []
+    for row, text in enumerate(texts):
+        for mark, part in zip((b"", b"#"), code_items.split_comment(text), strict=True):
+            previous = b""
+            # The noun after a list becomes a plural: "Added the a and b parameters."
+            for chunk in re.sub(rb"s(?=\.\s)", b"", part).split():
+                word = chunk.lstrip(b"\"'(").rstrip(b"\"').,:;")
+                if word.strip(b"#/*"):
+                    negation = b"!" if previous.lower() in _NEGATIONS else b""
+                    words.append(Token(mark + word + negation, row))
+                previous = word
+    return words
+
+
+def _missing(words: Iterable[Token], among: Sequence[Token]) -> Iterator[Token]:
+    texts = [word.text for word in among]
+    start = 0
+    for word in words:
+        try:
+            start = texts.index(word.text, start) + 1
+        except ValueError:
+            yield word
+
+
+def _compared(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[bool, slice, slice]]:
+    """Diff two lists. Yield for each stretch whether it is equal, and its place in both."""
+    from difflib import SequenceMatcher  # slow to load
+
+    if old == new or not 0 < len(old) * len(new) <= _MAX_COMPARED_PAIRS:
+        yield old == new, slice(0, len(old)), slice(0, len(new))
+        return
+    for kind, old_start, old_end, new_start, new_end in SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
+        yield kind == "equal", slice(old_start, old_end), slice(new_start, new_end)
+
+
+def _code(texts: Texts) -> list[Token]:
+    return list(code_items.tokens(code_items.read(texts)))
+
+
+def _kind(token: Token) -> bytes:
+    """All strings are of one kind. Their contents are compared once they are paired."""
+    return b'""' if token.is_string else token.text
+
+
+def _texts(tokens: Iterable[Token]) -> list[bytes]:
+    """Of a pair of brackets only the first counts, since a fragment may lack the second."""
+    return [token.text[:1] if token.items else token.text for token in tokens]
+
+
+def _counts(tokens: Iterable[Token]) -> Counter[bytes]:
+    return Counter(_texts(tokens))
+
+
+def _by_row(tokens: Iterable[Token]) -> dict[int, list[Token]]:
+    rows: dict[int, list[Token]] = {}
+    for token in tokens:
+        rows.setdefault(token.row, []).append(token)
+    return rows

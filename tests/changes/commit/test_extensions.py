@@ -1,0 +1,148 @@
+"""ben changes a line of ana. An edit's check, the record of losses and a commit agree on whether that extends it."""
+
+import pytest
+
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.lines import extensions, line_owners
+from synapse_git.history.lines.writers import Writer
+from synapse_hub.guard.calls.intent import edit_preview
+from tests.changes.dividing.test_ties import plan
+from tests.changes.recorded import Recorded
+
+ANA, BEN, CY = (Writer((name,)) for name in ("ana", "ben", "cy"))
+
+# HEAD's text, ana's and ben's.
+EXTENSIONS = [
+    ("f(a)", "f(a, b)", "f(a, b, a_much_longer_argument=g(1) + 2)"),
+    ("f(a)", "f(a, b)", "f(a, c, b)"),
+    ("f(a)", "f(a, b)", "f(not a, b)"),
+    ("x = f(a)", "x = f(a, b)", "self.y = g(a, b)"),
+    ("f(a)", "f(a, b='x')", 'f(\n    a,\n    b="x",\n    c=1,\n)'),
+    ("f(a)", "f(\n    a,\n    b,\n)", "f(a, b, c)"),
+    ("f(a, b)", "f(a)", "f(a, c)"),
+    ("def f(a):", "def f(a, b: int | None = None):", "def f(a, b: int | None = None, *, c=0) -> list[int]:"),
+    ("x = { a: 1 };", "x = { a: 1, b: [2] };", "x = {\n  a: 1,\n  b: [2, 3],\n};"),
+    ("f(a);", "f(a, b);", "if (c) {\n  f(a, b, c);\n}"),
+    ("", "x = f(a)", "x = f(a)  # the reason"),
+    ("return a", "return a, b", "return a, b, c"),
+    ("all: a", "all: a b", "all: a b c"),
+    ("FLAGS = -O2", "FLAGS = -O2 -g", "FLAGS = -O2 -g -Wall"),
+    ('f"P({a})"', 'f"P({a}, {b})"', 'f"P({a}, {b}, {c})"'),
+    ("", "Added the ``a`` parameter.", "Added the ``a`` and\n``b`` parameters."),
+    ("", "# sorts by name", "# sorts by name and age"),
+    ('<Row a="1" />', '<Row a="1" b={x} />', '<Row a="1" b={x} c={y} />'),
+    ("| a |", "| a | b |", "| a | b | c |"),
+]
+CORRECTIONS = [
+    ("", "if valid(a):", "if not valid(a):"),
+    ("", "if (valid) {", "if (!valid) {"),
+    ("", "if a:", "if a and b:"),
+    ("", "if a < b:", "if a <= b:"),
+    ("f(a)", "f(a, name)", "f(a, escape(name))"),
+    ("f(a)", "f(a, name)", "f(a, name.strip())"),
+    ("f(a)", "f(a, name)", "f(a, self.name)"),
+    ("f(a)", "f(a, name)", "f(a, name[0])"),
+    ("f(a)", "f(a, name)", "escape(f(a, name))"),
+    ("f(a)", "f(a, name)", "await f(a, name)"),
+    ("f(a)", "f(a, name)", "f(a)  # name"),
+    ("f(a)", "f(a, name)", "f(a /*, name */)"),
+    ("f(a)", "f(a, name)", "#f(a, name)"),
+    ("f(a)", "f(a, name)", 'f(a, "name")'),
+    ("f(a)", "f(a, name)", "f(a); g(name)"),
+    ("f(a)", "f(a, b, c)", "f(a, c, b)"),
+    ("f(a)", "f(a, 1)", "f(a, -1)"),
+    ("f(a)", "f(a, 1)", "f(a, 1.5)"),
+    ("", "x = size", "x = size // 2"),
+    ("", "x = size", "x = size -1"),
+    ("", "x = f(a", "x = f(a, b)"),
+    ("", 'url = "/api"', 'url = "/api/v2"'),
+    ("f(retries=2)", "f(retries=3)", "f(retries=5, timeout=3)"),
+    ("f(a, debug=True)", "f(a)", "f(a, debug=True, c=1)"),
+    ("f(a, x=1)", "f(a, x=2)", "f(a, x=1, c=2)"),
+    ("f(a)", "# f(a)", "f(a, b)"),
+    ("", "This call is safe.", "This call is not safe."),
+    ("", "x = 1  # key: hunter2", "x = 1, 2"),
+]
+
+
+def in_file(text):
+    return f"top\n{text}\nbottom\n".replace("\n\n", "\n").encode()
+
+
+def written(head, *versions):
+    lines = line_owners.from_head(in_file(head).splitlines(True))
+    for writer, text in zip((ANA, BEN, CY), versions, strict=False):
+        lines, undone = line_owners.write(lines, writer, in_file(text).splitlines(True))
+        lines = line_owners.settle(lines, frozenset({writer}))
+    return lines, undone
+
+
+def harmed(lines, writer, text):
+    touched = edit_preview.touched(lines, writer, in_file(text), lambda *_: False)
+    return {owner for line in touched for owner in line.owners} - {writer}
+
+
+@pytest.mark.parametrize(("head", "first", "second"), EXTENSIONS)
+def test_an_extension_is_allowed_loses_nothing_and_keeps_the_earlier_text(head, first, second):
+    assert not harmed(written(head, first)[0], BEN, second)
+    lines, undone = written(head, first, second)
+    assert not undone
+    assert b"".join(line_owners.with_only(lines, ANA.overlaps)) == in_file(first)
+    assert extensions.committable(lines) == {at for at, line in enumerate(lines) if line.added_by and line.removed_by}
+
+
+@pytest.mark.parametrize(("head", "first", "second"), CORRECTIONS)
+def test_a_correction_is_refused_and_its_earlier_text_cannot_be_committed(head, first, second):
+    assert harmed(written(head, first)[0], BEN, second) == {ANA}
+    assert not extensions.committable(written(head, first, second)[0])
+
+
+def test_each_writers_words_stay_protected_in_the_extended_line():
+    lines, _ = written("f(a)", "f(a, b=1)", "f(a, b=1, c=2)")
+    assert harmed(lines, BEN, "f(a, c=2)") == harmed(lines, CY, "f(a, b=3, c=2)") == {ANA}
+    assert harmed(lines, ANA, "f(a, b=1)") == {BEN}
+    assert harmed(lines, CY, "") == {ANA, BEN}
+    assert harmed(lines, ANA, "f(a, b=3, c=2)") == harmed(lines, BEN, "f(a, b=1, c=3)") == set()
+
+
+def test_a_corrected_secret_stays_out_of_the_line_that_had_extended_it():
+    lines, _ = written("f(a)", 'f(a, key="hunter2")', 'f(a, key="hunter2", c=2)', "f(a, key=KEY, c=2)")
+    assert not extensions.committable(lines)
+
+
+HISTORIES = {
+    "wrapped": ["f(a)\n", "f(a, b)\n", "f(\n    a,\n    b,\n    c,\n)\n"],
+    "exploded": ["f(\n    a, b\n)\n", "f(\n    a, b, c\n)\n", "f(\n    a,\n    b,\n    c,\n    d,\n)\n"],
+    "a line of HEAD is back": ["f(\n    a,\n)\n", "f(\n    a, b,\n)\n", "f(\n    a,\n    b,\n    c,\n)\n"],
+    "joined and wrapped again": ["f(\n    a,\n)\n", "f(a, b)\n", "f(\n    a,\n    b,\n    c,\n)\n"],
+    "indented": ["f(a)\n", "f(a, b)\nif b:\n    g()\n", "with c:\n    f(a, b, c)\n    if b:\n        g()\n"],
+    "no final newline": ["f(a)", "f(a, b)", "f(a, b, c)\ng()\n"],
+    "CRLF": ["f(a)\r\n", "f(a, b)\r\n", "f(\r\n    a, b, c\r\n)\r\n"],
+}
+
+
+@pytest.mark.parametrize("name", HISTORIES)
+@pytest.mark.parametrize("commits", [False, True])
+def test_the_first_writer_keeps_its_text_and_the_rest_is_the_later_writers(box, name, commits):
+    head, first, second = HISTORIES[name]
+    repo = Recorded(box, {"m.py": head})
+    repo.write("ana", "m.py", first)
+    repo.write("ben", "m.py", second)
+    if commits:
+        repo.synapse("commit", "-m", "x", "--of", "ana")
+        repo.record("you")
+        assert repo.with_recorder(lambda recorder: Work.of(recorder).file("m.py").owners) == {BEN}
+    assert not repo.undo("ben").left
+    assert repo.read("m.py") == first
+    if not commits:
+        assert not repo.undo("ana").left
+    assert repo.status() == []
+
+
+def test_the_first_writer_is_not_undone_from_under_an_extension(box):
+    repo = Recorded(box, {"m.py": "f(a)\n"})
+    repo.write("ana", "m.py", "f(a, b)\n")
+    repo.write("ben", "m.py", "f(a, b, c)\n")
+    assert plan(repo, "ben").others == {ANA}
+    assert repo.undo("ana").left
+    assert repo.read("m.py") == "f(a, b, c)\n"
