@@ -15,7 +15,8 @@ _STRING = rb"""(?<!\w)[bBfFrRuU]{0,2}(?:"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')
 _SLASHES = rb"(?:^|(?<=[;,{(\[]))\s*//|\s//(?= ?[A-Za-z]+:? [A-Za-z])"
 _COMMENT = rb"\s*/\*.*?\*/|(?:%b|(?:^|\s)(?:#+\s|/\*|<!--|-- )).*" % _SLASHES
 _WORD = rb"\d+\.\d[\w.]*|[\w$\x80-\xff]+"
-_TOKEN = rb"""(%b)|("{3}|'{3}|%b|%b|[-=]>|[<>=!]=+|\S)""" % (_COMMENT, _STRING, _WORD)
+_OPTION = rb"--?[A-Za-z][\w-]*"
+_TOKEN = rb"""(%b)|("{3}|'{3}|%b|%b|(?<=\w )%b|[-=]>|[<>=!]=+|\S)""" % (_COMMENT, _STRING, _WORD, _OPTION)
 _OPENS_BLOCK = rb"(?:\)|=>|\b(?:else|try|catch|finally|do)|^\s*(?:if|for|while)\b.*)\s*\{\s*$"
 _CONTINUES = rb"\s*(?:\.\w|&&|\|\||and\b|or\b)"
 _OPENERS = (b"(", b"[", b"{")
@@ -33,7 +34,7 @@ class Token:
 
     @property
     def is_word(self) -> bool:
-        return re.fullmatch(_WORD, self.text) is not None
+        return bool(re.fullmatch(_WORD, self.text) or re.fullmatch(_OPTION, self.text))
 
     @property
     def is_string(self) -> bool:

@@ -16,10 +16,8 @@ from synapse_git.history.lines.writers import Writers
 
 
 def are_agents(writers: Writers) -> bool:
-    """Is each of ``writers`` known to be one agent?"""
-    return bool(writers) and all(
-        writer.agents and not writer.is_uncertain and writer.how != "git" for writer in writers
-    )
+    """Is each of ``writers`` an agent, and neither the person nor Git?"""
+    return bool(writers) and all(writer.agents and not writer.is_doubtful and writer.how != "git" for writer in writers)
 
 
 def extended(lines: Sequence[Marked]) -> set[int]:
@@ -64,7 +62,8 @@ def _find(lines: Sequence[Marked], change_of: Callable[[Sequence[Marked], range,
     found: set[int] = set()
     for region, group in _groups(lines, replaced):
         adders, removers = lines[group[0]].added_by, lines[group[0]].removed_by
-        if not are_agents(adders | removers):
+        may_be_one_agent = overlap(adders, removers) and any(writer.is_uncertain for writer in adders | removers)
+        if may_be_one_agent or not are_agents(adders | removers):
             continue
         heirs = _heirs(lines, region, removers)
         old = [index for index in region if overlap(lines[index].removed_by, removers)]

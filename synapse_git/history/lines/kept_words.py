@@ -23,6 +23,7 @@ Texts = tuple[bytes, ...]
 _OPERATOR_WORDS = rb"(?i:not|and|or|xor|in|is|if|else|unless|for|await|new|typeof|instanceof|lambda|yield|as)"
 _KEYWORDS = rb"\b(?:%b|from|import|return|raise|throw|assert|async|def|class|while|elif|with)\b" % _OPERATOR_WORDS
 _SENTENCE = rb"(?:^|\s)(?:[A-Za-z\x80-\xff]+:? ){2}[A-Za-z\x80-\xff]+[,:]?(?:\s|$)|[^.\s]\.(?:\s|\"+$|$)"
+_TABLE_ROW = rb"\|.*\|\s*"
 _CODE_SIGNS = rb"=|\w[(\[]|[;{]\s*$"
 _NEGATIONS = (b"not", b"no", b"never", b"don't", b"without")
 # These join names, and compute nothing.
@@ -85,6 +86,10 @@ class _Authorship:
                 self._inherited.update(after[new])
             elif after and not after[new]:
                 self._removals.append((after[max(new.start - 1, 0)].row, _counts(before[old])))
+
+        for item in (item for token in after for item in token.items):
+            if item and item[0] not in self._inherited:  # the value of a new argument may read like an old one's
+                self._inherited.difference_update(item)
 
     def own_among(self, tokens: Sequence[Token], rows: Iterable[tuple[int, int]]) -> list[Token]:
         """Select the added tokens in another reading of the same lines. ``rows``: as in `extended_rows`."""
@@ -157,19 +162,23 @@ class _Matcher:
         return not (is_elsewhere or self._own_in(old) or any(map(_is_operator, new)))
 
     def _may_insert(self, old: Item, at: int, new: Item) -> bool:
-        if at == len(old) and _are_plain_arguments(new):
-            return True
-        neighbours = old[max(at - 1, 0) : at + 1]
-        if not self._own.isdisjoint(neighbours):
-            return False
         is_return_type = new[0].text == b"->" and old[-1].text == b":"
+        if is_return_type or _are_items_without_commas(old, at, new):
+            return True
+        if not self._own.isdisjoint(old[max(at - 1, 0) : at + 1]):
+            return False
         is_attribute = new[0].text == b"." and bool(self._own_in(old[:at]))
-        return is_return_type or not (is_attribute or any(map(_is_operator, new)))
+        return not (is_attribute or any(map(_is_operator, new)))
 
 
-def _are_plain_arguments(tokens: Item) -> bool:
-    """Are these more items of a list that has spaces for commas, as in a Makefile?"""
-    return tokens[0].is_word and not any(map(_is_operator, tokens))
+def _are_items_without_commas(old: Item, at: int, new: Item) -> bool:
+    """Do the tokens ``new``, inserted at ``at``, add attributes to a tag, or words to a list as in a Makefile?"""
+    if not new[0].is_word or _is_operator(new[0]):
+        return False
+    is_in_tag = b"<" in _texts(old[:at]) and b">" in _texts(old[at:])
+    if is_in_tag and b"=" in _texts(new):
+        return True
+    return at == len(old) and not any(map(_is_operator, new))
 
 
 def _is_operator(token: Token) -> bool:
@@ -185,6 +194,8 @@ def _has_more_items(old: bytes, new: bytes) -> bool:
 
 
 def _is_prose(text: bytes) -> bool:
+    if re.fullmatch(_TABLE_ROW, text):
+        return True
     code, _ = code_items.split_comment(text)
     code = re.sub(rb"`+[^`]*`+", b"quoted", code_items.without_strings(code.replace(b'"""', b"")))
     return not re.search(_CODE_SIGNS, code) and re.search(_SENTENCE, re.sub(_KEYWORDS, b"?", code)) is not None

@@ -9,7 +9,14 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import combinations
 
-from synapse_git.history.lines import import_owners, line_matching, line_owners, line_refactorings, line_renames
+from synapse_git.history.lines import (
+    extensions,
+    import_owners,
+    line_matching,
+    line_owners,
+    line_refactorings,
+    line_renames,
+)
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
@@ -36,6 +43,8 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
         attempts.append(restated)
     lines = attempts[0]
     by_diff = line_owners.diffed_against(lines, head)
+    if extensions.extended(lines):  # a new diff of their place could lose the earlier writer's text
+        return min(_by_regions(lines, head), by_diff, key=_unowned)
     if not _unowned(by_diff):
         return by_diff
     return min(by_diff, _by_regions(lines, head), key=_unowned)

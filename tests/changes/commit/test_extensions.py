@@ -59,6 +59,7 @@ CORRECTIONS = [
     ("f(retries=2)", "f(retries=3)", "f(retries=5, timeout=3)"),
     ("f(a, debug=True)", "f(a)", "f(a, debug=True, c=1)"),
     ("f(a, x=1)", "f(a, x=2)", "f(a, x=1, c=2)"),
+    ("f(a=False)", "f(a=1, b=False)", "f(a=1, b=True)"),
     ("f(a)", "# f(a)", "f(a, b)"),
     ("", "This call is safe.", "This call is not safe."),
     ("", "x = 1  # key: hunter2", "x = 1, 2"),
