@@ -8,18 +8,18 @@ import shutil
 import pytest
 
 from tests.changes.commit.running import interpreters
-from tests.changes.commit.running.cases import Case, language_of
+from tests.changes.commit.running.cases import Case, FeatureCase, language_of
 from tests.faults.scale import LONG, times
 
 MOVED_THEN_REORDERED = 86
 
 
-def played(box, seed, *, by_command=True):
+def played(box, seed, *, by_command=True, kind=Case):
     extension = language_of(seed).extension
     if extension == "js" and not shutil.which("node"):
         pytest.skip("Node.js runs the program")
     with interpreters.started(extension) as run:
-        case = Case(box, seed, run, by_command=by_command)
+        case = kind(box, seed, run, by_command=by_command)
         case.play()
     return case
 
@@ -48,4 +48,11 @@ def test_no_order_gives_a_wrong_commit(box, seed):
 )
 def test_some_order_commits_everything(box, seed):
     case = played(box, seed, by_command=LONG)
-    assert case.orders and not case.faults, "\n".join(case.log + case.refusals)
+    has_own_commits = any(max(map(len, order)) == 1 for order in case.orders)
+    assert has_own_commits and not case.faults, "\n".join(case.log + case.refusals)
+
+
+@pytest.mark.parametrize("seed", range(times(10, 300)))
+def test_all_features_in_one_function_go_in_without_a_wrong_commit(box, seed):
+    case = played(box, seed, by_command=LONG, kind=FeatureCase)
+    assert not case.faults and not case.dead_ends, "\n".join(case.log + case.refusals + case.dead_ends)

@@ -4,12 +4,15 @@ import difflib
 import random
 import shutil
 from contextlib import contextmanager
+from itertools import chain
 
 from synapse_git.base.libgit2 import pygit2
 from synapse_git.changes.commit import planning
+from synapse_git.changes.commit.order import Trials
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import Cause, Writer
-from tests.changes.commit.running import sources
+from tests.changes.commit.running import feature_sources, sources
+from tests.changes.commit.running.features import Features
 from tests.changes.commit.running.tasks import Tasks
 from tests.changes.recorded import Recorded
 
@@ -26,6 +29,7 @@ class Case:
 
     Without ``by_command``, the plan of `commit` is written with libgit2, which is several times faster.
     `play` fills in ``faults``, the ``orders`` that commit everything, the ``refusals``, and a ``log`` for people.
+    An order has the writers of each commit. Several commit together only if none can commit alone.
     """
 
     def __init__(self, box, seed, run, *, by_command):
@@ -33,22 +37,30 @@ class Case:
         self._language = language_of(seed)
         self._run = run
         self._commit = self._commit_by_command if by_command else self._commit_by_plan
-        self._tasks = Tasks(self._dice)
-        self._files = sources.files(self._language, self._tasks.program)
+        self._program, self._files = self._generate()
         self._writers = WRITERS[: self._dice.choice([2, 3])]
         self.repo = Recorded(box, self._files, "--template=")
         self.kinds = []
         self.faults = []
         self.orders = []
         self.refusals = []
+        self.dead_ends = []
         self.log = []
         self.commit_count = 0
 
     def play(self):
+        self._write()
+        expected = self._program.behaviours(self._writers, self._writers)[-1]
+        assert self._run(self._files) == expected, "the generator is wrong"
+        self._commit_after(())
+
+    def _generate(self):
+        self._tasks = Tasks(self._dice)
+        return self._tasks.program, sources.files(self._language, self._tasks.program)
+
+    def _write(self):
         for writer in self._writers:
             self._change(writer)
-        assert self._run(self._files) == self._tasks.program.behaviour(self._writers), "the generator is wrong"
-        self._commit_after(())
 
     def _change(self, writer):
         kind, description = self._tasks.perform(writer)
@@ -77,47 +89,67 @@ class Case:
         self.repo.with_recorder(lambda recorder: recorder.record(paths, cause_of))
 
     def _commit_after(self, done):
-        """Try each writer who is not ``done`` as the next one."""
-        waiting = [writer for writer in self._writers if writer not in done]
+        """Try each writer who is in none of the commits ``done`` as the next one."""
+        waiting = [writer for writer in self._writers if writer not in chain(*done)]
         if not waiting:
             if self._head() == self._files:
                 self.orders.append(done)
             else:
-                self.refusals.append(f"{', '.join(done)}: changes are left over")
+                self.dead_ends.append(f"{_named(done)}: changes are left over")
             return
-        for writer in waiting[:-1]:
+        accepted = []
+        for writer in waiting:
             with self._restoring(len(done)):
-                self._try((*done, writer))
-        self._try((*done, waiting[-1]))
+                accepted.append(self._try((*done, (writer,))))
+        if any(accepted):
+            return
+        circle = self._circle(waiting)
+        if not (circle and self._try((*done, circle))):
+            self.dead_ends.append(f"{_named(done)}: nobody can commit")
+
+    def _circle(self, waiting):
+        """Ask the product which writers have to commit together."""
+
+        def find(recorder):
+            recorder.record((), lambda _: Cause())
+            for writer in waiting:
+                order = Trials(Work.of(recorder), planning.Request([writer])).order()
+                if order and order.needed and not order.first:
+                    return writer, *order.needed
+            return ()
+
+        return self.repo.with_recorder(find)
 
     def _try(self, order):
+        """Make the last commit of ``order``, and go on from there. Return False if it is refused."""
         before = self._head()
         refusal = self._commit(order[-1])
         after = self._head()
-        expected, found = self._tasks.program.behaviours(order, self._writers), self._run(after)
+        expected, found = self._program.behaviours([*chain(*order)], self._writers), self._run(after)
         # A change of layout in another's lines, for one, leaves its writer nothing to commit.
         if refusal and not (_NOTHING in refusal and found in expected):
             assert after == before
-            self.refusals.append(f"{', '.join(order)}: {refusal}")
-            return
+            self.refusals.append(f"{_named(order)}: {refusal}")
+            return False
         if not refusal:
             self.commit_count += 1
         if found in expected:
             self._commit_after(order)
         else:
-            self.faults.append(f"{', '.join(order)}: {_difference(expected[-1], found)}")
+            self.faults.append(f"{_named(order)}: {_difference(expected[-1], found)}")
             self.log += [f"WRONG: {self.faults[-1]}", _diff(before, after)]
+        return True
 
-    def _commit_by_command(self, writer):
+    def _commit_by_command(self, writers):
         """Return the refusal, or '' if there is a new commit."""
-        ended = self.repo.box.synapse("commit", "-m", writer, "--of", writer)
+        ended = self.repo.box.synapse("commit", "-m", "work", *(f"--of={writer}" for writer in writers))
         assert ended.code in (0, 1), ended.err
         return ended.err if ended.code else ""
 
-    def _commit_by_plan(self, writer):
+    def _commit_by_plan(self, writers):
         def plan(recorder):
             recorder.record((), lambda _: Cause())
-            return planning.plan(Work.of(recorder), planning.Request([writer]))
+            return planning.plan(Work.of(recorder), planning.Request(writers))
 
         planned = self.repo.with_recorder(plan)
         if planned.ties or not planned.parts:
@@ -126,8 +158,8 @@ class Case:
         for part in planned.parts:
             git.index.add(pygit2.IndexEntry(part.file.path, git.create_blob(part.blob.content), part.blob.mode))
         git.index.write()
-        author = pygit2.Signature(writer, "tester@example.invalid")
-        git.create_commit("HEAD", author, author, writer, git.index.write_tree(), [git.head.target])
+        author = pygit2.Signature(writers[0], "tester@example.invalid")
+        git.create_commit("HEAD", author, author, "work", git.index.write_tree(), [git.head.target])
         return ""
 
     def _head(self):
@@ -147,11 +179,37 @@ class Case:
             copy.rename(folder)
 
 
+class FeatureCase(Case):
+    """A seed in which all writers change the same few lines."""
+
+    def _generate(self):
+        program = Features(self._dice)
+        return program, feature_sources.files(self._language, program)
+
+    def _write(self):
+        for writer in self._writers:
+            self.repo.begin_turn(writer)
+        for writer, kind in self._program.edits(self._writers):
+            before, self._files = self._files, feature_sources.files(self._language, self._program)
+            [(path, text)] = self._files.items()
+            by_script = self._dice.random() < 0.5
+            self.kinds.append(kind)
+            self.log += [f"{writer}: {kind}, by {'a script' if by_script else 'an edit'}", _diff(before, self._files)]
+            if by_script:
+                self._write_by_script(writer, [path])
+            else:
+                self.repo.write(writer, path, text)
+
+
+def _named(order):
+    return ", ".join(map("+".join, order))
+
+
 def _difference(expected, found):
     if isinstance(found, str):
         return found
     if expected is None:
-        return "it needs a function that is not committed"
+        return "it needs work that is not committed, or has a text that was corrected"
     return f"expected {sorted(expected.items() - found.items())}, found {sorted(found.items() - expected.items())}"
 
 
