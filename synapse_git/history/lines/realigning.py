@@ -1,0 +1,129 @@
+"""Diff a file against HEAD anew, and keep the owners of what still differs. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+
+from synapse_git.history.lines import (
+    definition_diff,
+    line_matching,
+    line_order,
+)
+from synapse_git.history.lines.hunk_places import hunks_against
+from synapse_git.history.lines.line_matching import is_significant, without_end
+from synapse_git.history.lines.marked_lines import (
+    FRESH,
+    Line,
+    Written,
+    current,
+    from_head,
+    live_bounds,
+    owners,
+    undone_by_owners,
+)
+from synapse_git.history.lines.writers import NOBODY, Writers
+
+
+def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
+    """The same file as changes to ``head``, by a new diff. What still differs keeps its owners and its order."""
+    live = [line for line in lines if not line.removed_by]
+    removers = {line.text: line.removed_by for line in lines if line.removed_by}
+    bounds = live_bounds(lines)
+    result: list[Line] = []
+    at_head = at_live = 0
+    for start, end, new in hunks_against(head, live):
+        result += from_head(head[at_head:start])
+        at_live += start - at_head
+        result += _rebased(lines[bounds[at_live] + 1 : bounds[at_live + len(new) + 1]], head[start:end], removers)
+        at_live += len(new)
+        at_head = end
+    return result + from_head(head[at_head:])
+
+
+def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
+    """One hunk of `diffed_against`: the live lines of ``old`` stand where HEAD has ``gone``."""
+    dead = [index for index, line in enumerate(old) if line.removed_by]
+    pairs = line_matching.equal_pairs([without_end(old[index].text) for index in dead], [*map(without_end, gone)])
+    known = [(dead[at_dead], at_gone) for at_dead, at_gone in pairs]
+    # A file that was renamed has no record of its removals. Who first wrote a replacement has removed the original.
+    matched = {index for index, _ in known}
+    first_adders = {old[index].added_by for index in dead if index not in matched and old[index].added_by}
+    adders = {line.added_by for line in old if not line.removed_by}
+    replacers = first_adders or adders
+    replacer = (replacers.pop() if len(replacers) == 1 else NOBODY) or FRESH
+    result: list[Line] = []
+    at_old = at_gone = 0
+    for old_end, gone_end in (*known, (len(old), len(gone))):
+        unknown = [Line(text, NOBODY, removers.get(text, replacer)) for text in gone[at_gone:gone_end]]
+        added = _still_uncommitted(old[at_old:old_end])
+        result += _with_originals(added, unknown) if len(adders) > 1 else [*unknown, *added]
+        if old_end < len(old):
+            result.append(Line(gone[gone_end], NOBODY, old[old_end].removed_by, corrects=old[old_end].corrects))
+        at_old, at_gone = old_end + 1, gone_end + 1
+    return result
+
+
+def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
+    """Of lines that HEAD lacks, those that are in the file, and the ones that these were built on."""
+    kept, adders = [], NOBODY
+    for line in reversed(lines):
+        if not line.removed_by or (line.added_by and line_order.overlap(line.removed_by, adders)):
+            kept.append(line._replace(added_by=line.added_by or FRESH))
+            adders |= line.added_by
+    return kept[::-1]
+
+
+def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Line]:
+    """Several writers' lines, each after the line of HEAD that it is an edit of."""
+    result: list[Line] = []
+    at_original = at_added = 0
+    for original, edit in line_matching.edited_pairs([line.text for line in originals], [line.text for line in added]):
+        text, edited = originals[original].text, added[edit]
+        if edit + 1 < len(added) and text.rstrip(b",\r\n") == edited.text.rstrip(b",\r\n"):
+            edited = edited._replace(added_by=added[edit + 1].added_by)  # the next line needs the comma
+        result += [*originals[at_original:original], *added[at_added:edit], Line(text, NOBODY, edited.added_by), edited]
+        at_original, at_added = original + 1, edit + 1
+    return [*result, *originals[at_original:], *added[at_added:]]
+
+
+def realigned(lines: list[Line]) -> Written:
+    """A diff of two versions can take a line of HEAD for moved although it never was. Then it is nobody's change."""
+    removed = {line.text for line in lines if line.removed_by and not line.added_by}
+    doubled = removed and removed.intersection(line.text for line in lines if line.added_by and not line.removed_by)
+    fresh = {line.text for line in lines if FRESH in (line.added_by, line.removed_by)} if doubled else set()
+    if not any(map(is_significant, doubled & fresh)):
+        return Written(lines, [])
+    aligned = diffed_against(lines, [line.text for line in lines if not line.added_by])
+    before, after = _changes(lines), _changes(aligned)
+    # Among functions with equal lines, a shorter diff may give an earlier writer changes that it has never made.
+    invented = [line for line in after - before if not (line.added_by | line.removed_by) & FRESH]
+    if after.total() >= before.total() or any(is_significant(line.text) for line in invented):
+        return Written(lines, [])
+    # Where two functions have changed places, others' changes were made to the one that is on record as staying.
+    moves_another = definition_diff.defined_names(line.text for line in after - before) and owners(lines) - FRESH
+    if moves_another or _count_strays(aligned) > _count_strays(lines):
+        return Written(lines, [])
+    cancelled = [line for line in (before - after).elements() if line.text in doubled]
+    added = (line for line in cancelled if line.added_by and not line.added_by & FRESH)
+    back = ((line.removed_by, line.text) for line in cancelled if line.removed_by - FRESH)
+    return Written(aligned, undone_by_owners(added, back))
+
+
+def _count_strays(lines: Sequence[Line]) -> int:
+    """Count the lines that pass for unchanged, although HEAD has them in another function that still exists."""
+    in_head = [index for index, line in enumerate(lines) if not line.added_by]
+    in_file = [index for index, line in enumerate(lines) if not line.removed_by]
+    old_names = definition_diff.enclosing_names(lines[index].text for index in in_head)
+    new_names = dict(zip(in_file, definition_diff.enclosing_names(current(lines)), strict=True))
+    existing = set(new_names.values())
+    strays = 0
+    for index, name in zip(in_head, old_names, strict=True):
+        if name in existing and new_names.get(index, name) != name and lines[index].text.strip():
+            strays += 1
+    return strays
+
+
+def _changes(lines: Iterable[Line]) -> Counter[Line]:
+    """The lines in which the file differs from HEAD."""
+    return Counter(line for line in lines if bool(line.added_by) != bool(line.removed_by))

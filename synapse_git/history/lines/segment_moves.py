@@ -1,0 +1,90 @@
+"""Follow the lines that a write moves, within one hunk or from one to another. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+
+from synapse_git.history.lines import (
+    equal_blocks,
+    line_matching,
+)
+from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.marked_lines import (
+    is_foreign,
+)
+from synapse_git.history.lines.segments import Segment
+from synapse_git.history.lines.writers import Writer
+
+_DECLARATION = re.compile(rb"\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLARATIONS)))
+
+
+def pair_staying(segments: Sequence[Segment], writer: Writer) -> None:
+    """Pair the lines that only get another layout, so that none is taken for an equal line that has moved."""
+    if not any(segment.old[index].added_by for segment in segments for index in segment.leaving):
+        return
+    for segment in segments:
+        for at_old, at_new in segment.staying():
+            if segment.old[at_old].added_by:
+                segment.take_over(at_new, segment, at_old, writer)
+            else:
+                segment.of_head.add(at_new)
+
+
+def follow_blocks(segments: Sequence[Segment], writer: Writer) -> None:
+    """Give each line of a block that moves within the file the owners of the line at the same position."""
+    if len(segments) < 2 or not any(segment.old[at].added_by for segment in segments for at in segment.leaving):
+        return
+    leaving, arriving, removed, added = [], [], [], []
+    for segment in segments:
+        leaving.append(list(segment.leaving))
+        arriving.append([at for at in segment.arriving if at not in segment.of_head])
+        removed.append([segment.old[at].text for at in leaving[-1]])
+        added.append([segment.new[at] for at in arriving[-1]])
+    for old, new in equal_blocks.pair_lines(removed, added).items():
+        source, at_old = segments[old.run], leaving[old.run][old.row]
+        target, at_new = segments[new.run], arriving[new.run][new.row]
+        if not source.old[at_old].added_by:
+            target.of_head.add(at_new)
+            target.has_moved_code |= source is not target
+        elif line_matching.strings(source.old[at_old].text) == line_matching.strings(target.new[at_new]):
+            target.take_over(at_new, source, at_old, writer)
+
+
+def follow_moves(segments: Sequence[Segment], writer: Writer) -> None:
+    """An uncommitted line that is indented anew, or moves without a block around it, keeps its owners."""
+    leaving = defaultdict[object, list[tuple[Segment, int]]](list)
+
+    def key(segment: Segment, text: bytes) -> object:
+        return line_matching.meaning(text) if is_significant(text) else (segment.low, fingerprint(text))
+
+    for segment in reversed(segments):
+        for index in reversed(segment.leaving):
+            if segment.old[index].added_by:
+                leaving[key(segment, segment.old[index].text)].append((segment, index))
+    for segment in segments if leaving else ():
+        for index in list(segment.arriving):
+            if index in segment.of_head:
+                continue
+            if sources := leaving.get(key(segment, segment.new[index])):
+                segment.take_over(index, *sources.pop(), writer)
+
+
+def follow_redeclarations(segments: Sequence[Segment], writer: Writer) -> None:
+    """Another's declaration that gets a new keyword, as from `var` to `const`, keeps its owners wherever it moves.
+
+    Equal declarations are left to `Segment.follow_renames`, which pairs them by their places.
+    """
+    sides = defaultdict[object, tuple[list[tuple[Segment, int]], list[tuple[Segment, int]]]](lambda: ([], []))
+    for segment in segments:
+        leaving = ((at, segment.old[at].text) for at in segment.leaving)
+        arriving = ((at, segment.new[at]) for at in segment.arriving)
+        for side, texts in enumerate((leaving, arriving)):
+            for at, text in texts:
+                if keyword := _DECLARATION.match(text):
+                    sides[line_matching.meaning(text[keyword.end() :])][side].append((segment, at))
+    for pair in sides.values():
+        match pair:
+            case [(source, at)], [(target, index)] if is_foreign(source.old[at], writer):
+                target.take_over(index, source, at, writer)
