@@ -8,7 +8,7 @@ from typing import NamedTuple
 from synapse_git.changes.commit import committing, turn_results, waiting_deletions
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.commit.turn_results import TurnResult
-from synapse_git.changes.dividing import file_cuts, helper_ties, renamed_words, unfit_imports
+from synapse_git.changes.dividing import file_cuts, helper_ties, needed_files, renamed_words, unfit_imports
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.turns import gaps
@@ -108,12 +108,14 @@ def _divide_files(work: Work, request: Request) -> Plan:
             continue
         if cut := _cut(work, file, chosen_in.get(file.path, chosen), asked.get(file.path)):
             cuts.append(cut)
-            ties += _outdated_lines(file, cut, request) if file.path in asked else ()
+            ties += _outdated_lines(file, cut, request) if file.path in asked and not cut.is_earlier else ()
     whole = results.keys() - shortened
     ties[:0] = [tie for tie in divide(work, cuts) if not (tie.path in whole and _is_to_later_turns(work, tie))]
     tied = {tie.path for tie in ties}
     further = [*renamed_words.ties(cuts), *unfit_imports.ties(cuts)]
     further += [tie for tie in helper_ties.ties(work, cuts) if tie.path not in whole]
+    new_files = [file for file in files if file.mode and not file.base and file.path not in asked]
+    further += needed_files.ties(work, cuts, [file for file in new_files if not any(map(chosen, file.owners))])
     ties += [tie for tie in further if tie.path not in tied]
     allowed = dict.fromkeys((*DOUBTS, "superseded"), request.force) | {"one_piece": request.takes_whole_files}
     return Plan(parts, [tie for tie in ties if tie.left_out and not allowed.get(tie.reason)], cuts, shortened)

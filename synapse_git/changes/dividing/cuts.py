@@ -24,13 +24,14 @@ Reason = Literal[
     "rename",
     "syntax",
     "name",
+    "needs",
     "filter",
     "one_piece",
     "unverified",
     "unparsed",
 ]
 # These ties are only a doubt, so `commit --force` and `split --force` override them.
-DOUBTS: tuple[Reason, ...] = ("name", "unparsed")
+DOUBTS: tuple[Reason, ...] = ("name", "needs", "unparsed")
 
 
 class Tie(NamedTuple):
