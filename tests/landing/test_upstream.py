@@ -1,6 +1,7 @@
 """`land origin/main` is a pull beneath uncommitted work."""
 
 import json
+import shutil
 
 import pytest
 
@@ -174,3 +175,19 @@ def test_it_stops_like_git_at_an_unsigned_commit_and_at_hidden_edits(behind):
     behind.sh("git config merge.verifySignatures false; git update-index --assume-unchanged NEWS; printf - >NEWS")
     assert behind.outcome("origin/main")["status"] == "failed"
     assert behind.sh("head -1 n; cat NEWS") == "1\n-"
+
+
+@pytest.mark.parametrize("edit", ["true", "echo mine >>n"])
+def test_a_pull_shows_what_post_merge_prints(behind, edit):
+    hook(behind, ".git/hooks/post-merge", "echo restart for $(git diff --name-only ORIG_HEAD HEAD)")
+    behind.sh(edit)
+    assert "| restart for NEWS n" in behind.outcome("origin/main")["notes"]
+
+
+@pytest.mark.skipif(not shutil.which("git-crypt"), reason="git-crypt is not installed")
+def test_a_pull_and_a_new_worktree_get_the_keys_of_git_crypt(behind):
+    behind.commit("git-crypt init; echo 'vault filter=git-crypt' >.gitattributes; echo plain >vault")
+    assert behind.outcome("origin/main")["status"] == "landed"
+    hook(behind, ".git/hooks/post-checkout", "cat vault >~/seen")
+    behind.sh("synapse-git new extra --at ../extra; cd ../extra; echo plain again >>vault; git commit -qam more")
+    assert behind.sh("cat ~/seen; git show extra:vault | grep -c plain || true") == "plain\n0"

@@ -15,7 +15,7 @@ from synapse_git.base import files, layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.isolation.files import mirror
 from synapse_git.isolation.split import location
-from synapse_git.repo import checkout, git, reflogs, refs
+from synapse_git.repo import checkout, filter_state, git, reflogs, refs
 from synapse_git.repo.checkout import Checkout
 
 # Filters may have large files to fetch, and the project's post-checkout hook may install things.
@@ -77,6 +77,7 @@ class NewWorktree:
                 "To finish there, run it again without --at"
             )
         if self._is_unfinished(git_dir):
+            filter_state.share(self._here.git_dir, git_dir)
             self._git("worktree", "unlock", root)
         return root
 
@@ -106,7 +107,9 @@ class NewWorktree:
             self._git("update-ref", "--create-reflog", "-m", self._reflog_message, self._ref, commit, "")
             self._undo.append(partial(self._git, "update-ref", "-d", self._ref, commit))
         self._undo.append(partial(self._remove, root, location.nearest_existing(root)))
-        self._git("worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
+        settings = filter_state.settings_for_new_worktree(self._here.git_dir)
+        options = [word for key, value in settings.items() for word in ("-c", f"{key}={value}")]
+        self._git(*options, "worktree", "add", "--quiet", "--lock", "--reason", self._lock_reason, root, self._branch)
         return checkout.at(root)
 
     def _remove(self, root: str, existed: str) -> None:

@@ -84,7 +84,7 @@ class LocalMain:
             if edited or self._is_rebased(candidate):
                 has_moved = self._move_beneath(candidate._replace(main=main), edited, steps, outcome)
             else:
-                has_moved = self._fast_forward(candidate._replace(main=main), steps)
+                has_moved = self._fast_forward(candidate._replace(main=main), steps, outcome)
             if not has_moved:
                 return False
             outcome.status, outcome.commit = Status.LANDED, candidate.commit
@@ -97,12 +97,13 @@ class LocalMain:
     def _is_rebased(self, candidate: Candidate) -> bool:
         return self._is_pull and branches.count(self._here, candidate.main.commit, f"^{candidate.commit}") > 0
 
-    def _fast_forward(self, candidate: Candidate, steps: Steps) -> bool:
+    def _fast_forward(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:
         """Have Git move main. False if main is no longer where it was. Raises: NotLanded."""
         main = candidate.main
         done = move_main.fast_forward(self._here, steps, main, candidate.commit)
         if done.ok:
             self._announce(candidate, ())
+            outcome.notes += _quoted(done.errors)
             return True
         if self.main() != main:
             return False
@@ -128,7 +129,7 @@ class LocalMain:
         record_changes(self._invocation, main.root)
         with suppress(OSError):
             landing_journal.delete_finished(checkout.at(main.root))
-        move_beneath.run_post_merge(steps, main)
+        outcome.notes += _quoted(move_beneath.run_post_merge(steps, main))
         if edited:
             outcome.notes.append(f"uncommitted work stays on top, untested with it. Read again before writing: {kept}")
         return True
@@ -147,3 +148,8 @@ class LocalMain:
         if candidate.commit != branch.commit:
             text = f"{headline}\nIts worktree now has the changes of {main.shown} too."
             tell(self._invocation, candidate.people, text)
+
+
+def _quoted(output: Sequence[str]) -> list[str]:
+    """Mark what the project's hooks have printed, such as the advice to restart a server."""
+    return [f"| {line}".rstrip() for line in output]

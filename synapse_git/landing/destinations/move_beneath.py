@@ -46,7 +46,7 @@ hook=$(git rev-parse --path-format=absolute --git-path hooks/post-merge)
 if git --list-cmds=builtins | grep -qx hook; then
     git hook run --ignore-missing post-merge -- 0
 elif [ -x "$hook" ]; then
-    "$hook" 0 </dev/null
+    "$hook" 0 </dev/null >&2
 fi"""
 
 
@@ -78,10 +78,15 @@ def check_signature(steps: Steps, main: Branch, tip: str) -> None:
         raise NotLanded(Reason.GIT, detail, "Have it signed with a trusted key, then land again", output=done.errors)
 
 
-def run_post_merge(steps: Steps, main: Branch) -> None:
-    """Set ``ORIG_HEAD`` and run the hook, as Git does after a merge. ``main``: as it was before."""
-    with suppress(OSError):
-        steps.run(main.root, _AFTER_MOVE, old=main.commit)
+def run_post_merge(steps: Steps, main: Branch) -> list[str]:
+    """Set ``ORIG_HEAD`` and run the hook, as Git does after a merge. Returns the end of its output.
+
+    ``main``: as it was before.
+    """
+    try:
+        return steps.run(main.root, _AFTER_MOVE, old=main.commit).errors
+    except OSError as error:
+        return [f"the post-merge hook could not be started: {error.strerror}"]
 
 
 def _move_once(steps: Steps, main: Branch, new: str, edited: Sequence[str], message: str) -> bool:

@@ -22,7 +22,7 @@ from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages import partial_checkout
 from synapse_git.merging import merged_branches
 from synapse_git.merging.merged_cache import MergedPart
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, filter_state, git, refs
 from synapse_git.repo.checkout import Checkout
 
 MERGED_INSTEAD = "it contains merges, whose resolutions a rebase would drop, so it is merged instead"
@@ -253,9 +253,14 @@ def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Bran
         { [ -z "$ref" ] || git symbolic-ref HEAD "$ref"; } && exit
     rmdir "$root"
     false"""
-    done = steps.run(here.common_dir, script, root=root, tip=branch.commit, ref=branch.ref)
+    with_keys = steps.with_settings(filter_state.settings_for_new_worktree(here.git_dir))
+    done = with_keys.run(here.common_dir, script, root=root, tip=branch.commit, ref=branch.ref)
     if not done.ok:
         raise NotLanded(Reason.GIT, "Git could not make a temporary worktree for it", output=done.errors)
+    try:
+        filter_state.share(here.git_dir, checkout.at(root))
+    except OSError as error:
+        raise NotLanded(Reason.GIT, f"its temporary worktree cannot get the keys of git-crypt: {error}") from error
     return branch._replace(root=root)
 
 
