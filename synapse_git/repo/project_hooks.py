@@ -13,6 +13,8 @@ from synapse_git.repo.checkout import Checkout
 KEY = "core.hookspath"
 # The subcommand with which the scripts of pre-commit and prek start their program.
 STASHING_COMMAND = "hook-impl"
+# Work that has been gone for longer was not just put aside by a hook.
+LONGEST_HOOKS_S = 600.0
 _MAX_STUB_BYTES = 4096
 _HOOK_NAME = re.compile(r"(pre|post|prepare|commit|applypatch|reference|push|proc|sendemail|p4)-[a-z-]+|update")
 
@@ -71,6 +73,15 @@ def script_for(here: Checkout, name: str) -> str:
     """Find one hook's script, also if a tool has installed it in the guard's directory. Raises: CheckoutError."""
     in_use = git_config.cached(here.git_dir).last(KEY)
     return _script(directory(here, in_use.value if in_use else None), name) or _script(active_directory(here), name)
+
+
+def has_push_checks(here: Checkout) -> bool:
+    """Is there a pre-push hook that does more than upload for Git LFS? Raises: CheckoutError."""
+    try:
+        lines = files.read(script_for(here, "pre-push"), _MAX_STUB_BYTES).splitlines()
+    except OSError:
+        return False
+    return any(line.strip() and not line.startswith(b"#") and b"lfs" not in line for line in lines)
 
 
 def always_stashes(script: str) -> bool:

@@ -11,6 +11,7 @@ import psutil
 import pytest
 
 from synapse_git.base import processes
+from synapse_git.repo import running_hooks
 from synapse_hub.watch import other_processes
 from tests.support.waiting import until
 
@@ -79,7 +80,7 @@ def test_a_system_error_from_psutil_only_hides_the_command_line(without_proc, mo
     before = other_processes.snapshot() - {os.getppid()}
     assert processes.command_line(os.getpid()) == [""]
     assert processes.look_up(os.getpid()).program == "a-long-program-name"
-    assert not other_processes.hooks_are_running(os.getcwd(), str(tmp_path))
+    assert not running_hooks.are_running(os.getcwd(), str(tmp_path))
     assert other_processes.left_running(before, str(tmp_path), -1) == []
 
 

@@ -1,19 +1,16 @@
-"""What the process table says about a checkout: an agent's background jobs, and hooks that have put work aside."""
+"""What the process table says about an agent's commands and background jobs."""
 
 from __future__ import annotations
 
 import os
-import time
-from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
 import psutil
 
-from synapse_git.base import files, process_table, processes, repo_paths
+from synapse_git.base import process_table, processes, repo_paths
 from synapse_git.base.processes import START_PRECISION_S
 
-_HOOK_RUNNERS = ("pre-commit", "pre_commit", "lint-staged", "lefthook", "prek")
 _OWN = ("agent-hook", "synapse_hub", "start_hub.py")
 
 
@@ -88,34 +85,12 @@ def shell_started_at(pid: int, agent_pid: int) -> float | None:
     return None
 
 
-def hooks_are_running(root: str, git_dir: str) -> bool:
-    """Does a commit run its hooks in this checkout? Those may put unstaged work aside, and bring it back."""
-    message_written = files.written_at(f"{git_dir}/COMMIT_EDITMSG")
-    for process, words in _in_checkout(root):
-        names = [os.path.basename(word) for word in words[:3]]
-        if not set(names).isdisjoint(_HOOK_RUNNERS):
-            return True
-        with suppress(psutil.Error):
-            # Git writes the message after the pre-commit hook, and may wait for an editor then.
-            in_editor = process.create_time() <= message_written < time.time() - START_PRECISION_S
-            if names[0] == "git" and "commit" in words and process.children() and not in_editor:
-                return True
-    return False
-
-
 def _started_at(pid: int) -> float:
     """On Linux psutil's time is up to a second early, since it rounds the boot time down. Raises: psutil.Error."""
     began = processes.started_at(pid)
     if began is None:
         raise psutil.NoSuchProcess(pid)
     return began
-
-
-def _in_checkout(root: str) -> Iterator[tuple[psutil.Process, list[str]]]:
-    for process in process_table.entries():
-        with suppress(psutil.Error, OSError):
-            if process.cwd() == root and (words := process.cmdline()):
-                yield process, words
 
 
 def _is_ours(process: psutil.Process) -> bool:

@@ -11,18 +11,19 @@ from synapse_git.agents.consent import Degree
 from synapse_git.history.lines.line_matching import unwrapped
 from synapse_git.history.recording.recorder import Change, Recorder
 from synapse_git.history.recovery import losses
+from synapse_git.repo import running_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
+from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
 from synapse_hub.core.foreign_edits import Seen
 from synapse_hub.guard.claims.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.claims.line_claims import LineClaims
-from synapse_hub.guard.claims.loss_reports import LONGEST_HOOKS_S, LossReports
+from synapse_hub.guard.claims.loss_reports import LossReports
 from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.service import claimed_files
 from synapse_hub.service.services import Services
-from synapse_hub.watch import other_processes
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
@@ -69,7 +70,7 @@ class Publisher:
     def _judge_edits(self, one: WatchedCheckout) -> bool:
         taken_at = max((change.entry.at for change in [*one.edits.values()] if change.entry.is_open), default=0.0)
         recent = taken_at > time.time() - LONGEST_HOOKS_S
-        if recent and other_processes.hooks_are_running(one.root, one.recorder.tree.git_dir):
+        if recent and running_hooks.are_running(one.root, one.recorder.tree.git_dir):
             return False
         with one.lock:
             changes, one.edits = [*one.edits.values()], {}

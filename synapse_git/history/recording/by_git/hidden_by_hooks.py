@@ -1,0 +1,34 @@
+"""Lines keep their writer if a commit's hook hides them while that writer's own command runs.
+
+The reset then looks like the command's doing, so no loss is on record when the hook puts the lines back.
+"""
+
+from __future__ import annotations
+
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.recording.drafts import Draft
+from synapse_git.history.recording.losses.survival import divide
+from synapse_git.history.storage.records import EntryKind
+from synapse_git.history.storage.store import Store
+
+
+def give_back(store: Store, worktree: int, draft: Draft) -> None:
+    """Find a reset of the file that began and ends within a call which does not name the file."""
+    cause, reading = draft.cause, draft.reading
+    if reading.old or not (reading.base and cause.unnamed and cause.began):
+        return
+    latest = store.latest_entries_of(worktree, draft.path, 1)
+    if not latest:
+        return
+    reset = latest[0].entry
+    is_during_call = reset.kind is EntryKind.EDIT and reset.at >= cause.began and not reset.rebased
+    is_anothers = bool(reset.writer.agents) and set(reset.writer.agents).isdisjoint(cause.writer.agents)
+    if not (is_during_call and is_anothers) or reset.unnamed:
+        return
+    added, removed = line_owners.fresh_change(draft.owned.lines or ())
+    if back := divide(reset.lost, added, removed).found:
+        # The rest is what the command had written just before the hook hid it.
+        rest = Undone(frozenset({reset.writer}), tuple(added.elements()), tuple(removed.elements()))
+        draft.returned = [*back, rest]
+        draft.popped = True

@@ -1,0 +1,63 @@
+"""Find out from the process table whether a checkout's hooks may have put unstaged work aside. This loads psutil."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+
+import psutil
+
+from synapse_git.base import files, process_table, processes
+from synapse_git.base.processes import START_PRECISION_S
+from synapse_git.repo.project_hooks import STASHING_COMMAND
+
+_HOOK_RUNNERS = ("pre-commit", "pre_commit", "lint-staged", "lefthook", "prek")
+
+
+def are_running(root: str, git_dir: str) -> bool:
+    """Does a commit run its hooks in this checkout? Those may put unstaged work aside, and bring it back."""
+    return any(_runners(root, git_dir))
+
+
+def have_started_us(root: str, git_dir: str) -> bool:
+    """Is this process a part of those hooks? Then it must not wait for them."""
+    with suppress(psutil.Error, OSError):
+        family = {os.getpid(), *(parent.pid for parent in psutil.Process().parents())}
+        return not family.isdisjoint(_runners(root, git_dir))
+    return False
+
+
+def are_about_to_stash(root: str) -> bool:
+    """Has pre-commit started, but none of its checks yet? It puts the work aside in between."""
+    for process, words in _in_checkout(root):
+        if STASHING_COMMAND in words and "--hook-type=pre-commit" in words:
+            with suppress(psutil.Error, OSError):
+                return not any(map(_is_check, process.children(recursive=True)))
+    return False
+
+
+def _is_check(process: psutil.Process) -> bool:
+    return process.name() != "git" and "PRE_COMMIT" in processes.variable_names(process.pid)
+
+
+def _runners(root: str, git_dir: str) -> Iterator[int]:
+    """The PIDs of hook managers, and of each `git commit` that waits for a hook."""
+    message_written = files.written_at(f"{git_dir}/COMMIT_EDITMSG")
+    for process, words in _in_checkout(root):
+        names = [os.path.basename(word) for word in words[:3]]
+        if not set(names).isdisjoint(_HOOK_RUNNERS):
+            yield process.pid
+        with suppress(psutil.Error):
+            # Git writes the message after the pre-commit hook, and may wait for an editor then.
+            in_editor = process.create_time() <= message_written < time.time() - START_PRECISION_S
+            if names[0] == "git" and "commit" in words and process.children() and not in_editor:
+                yield process.pid
+
+
+def _in_checkout(root: str) -> Iterator[tuple[psutil.Process, list[str]]]:
+    for process in process_table.entries():
+        with suppress(psutil.Error, OSError):
+            if process.cwd() == root and (words := process.cmdline()):
+                yield process, words
