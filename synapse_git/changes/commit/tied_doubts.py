@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
-from synapse_git.changes.commit import planning, prerequisites
+from synapse_git.changes.commit import index_parts, planning, prerequisites
 from synapse_git.changes.commit.planning import Plan, Request
-from synapse_git.changes.work.checkout_work import TakenDoubt, Work, matches
+from synapse_git.changes.turns.chosen_turns import TurnWork
+from synapse_git.changes.work.checkout_work import TakenDoubt, Work, by, matches
 from synapse_git.history.lines.writers import BY_AGENTS_HOOK, YOU
 
 
 def plan(work: Work, request: Request) -> Plan:
     """As `planning.plan`. It leaves what it has added in `Work.taken_doubts`. Raises: CheckoutError."""
+    planned = _with_doubts(work, request)
+    if isinstance(work, TurnWork):  # what only the index has is in no turn
+        return planned
+    return planned._replace(parts=index_parts.added_to(planned.parts, work, by(*request.writers), request.pathspecs))
+
+
+def _with_doubts(work: Work, request: Request) -> Plan:
     work.taken_doubts.clear()
     if not request.without_corrections:
         _take_changes_of_hooks(work, request)

@@ -1,0 +1,47 @@
+"""What an agent changes only in the index goes into its own commit."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+COMMIT = "synapse-git commit -qm mine"
+
+
+@pytest.fixture
+def one(box, repo):
+    box.env["TMPDIR"] = str(box.home)
+    for path in ("local.ini", "yours.ini", "cache/a", "run.sh"):
+        box.write(path)
+    box.done("sh", "-c", "git add . && printf '*.ini\ncache\ndist\n' >.gitignore && git add . && git commit -qm more")
+    box.done("git", "config", "core.fileMode", "false")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude")
+    return SimulatedAgent(box, repo, "s1")
+
+
+def committed(box):
+    return box.done("git", "show", "--format=", "--name-status", "--no-renames").splitlines()
+
+
+def test_each_agent_commits_only_what_it_has_staged(box, repo, one):
+    two = SimulatedAgent(box, repo, "s2")
+    box.done("git", "rm", "--cached", "yours.ini")
+    one.run("echo secret >>local.ini; git rm -r --cached local.ini cache; git update-index --chmod=+x run.sh")
+
+    two.run(f"mkdir dist && echo built >dist/app.js && git add -f dist && {COMMIT}")
+    assert committed(box) == ["A\tdist/app.js"]
+
+    one.run(COMMIT)
+    assert committed(box) == ["D\tcache/a", "D\tlocal.ini", "M\trun.sh"]
+    assert box.done("git", "status", "--porcelain") == "D  yours.ini\n"
+    assert "secret" in (repo / "local.ini").read_text()
+
+
+def test_a_file_that_is_not_ignored_leaves_git_only_by_name_and_stays_out(box, one):
+    one.run(f"git rm --cached run.sh && {COMMIT}")
+    assert committed(box) == ["D\trun.sh"]
+    one.run(f"echo new >new.txt && {COMMIT}")
+    assert committed(box) == ["A\tnew.txt"]
+
+    assert one.run(f"git rm -r --cached . && {COMMIT}", check=False).result.code == 1
+    assert committed(box) == ["A\tnew.txt"]
