@@ -13,6 +13,7 @@ from tests.support.box import Box
 
 MEASURES = (
     "commit",
+    "commit_hooks",
     "command",
     "agents",
     "long_file",

@@ -1,0 +1,97 @@
+"""An agent's ``synapse-git commit`` in a project with 10,000 installed files, in turns with release 0.14.0.
+
+Each program has a hub and a repository of its own. The first round, which makes the private copy, does not count.
+The row for lint-staged needs it and prettier on PATH.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import shlex
+import shutil
+import sys
+
+from tests.bench.measure import Row, Stopwatch, medians
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.box import Box
+from tests.support.hooking import script
+from tests.support.releases import Installation
+
+BASELINE = "aa576933"
+ROUNDS = 15
+PACKAGES, FILES_PER_PACKAGE = 1000, 10
+
+_CHECK = {"id": "spaces", "name": "spaces", "language": "system", "entry": "git diff --cached --check --"}
+_PRE_COMMIT = f"exec {shlex.quote(sys.executable)} -m pre_commit run"
+
+
+class _Project:
+    """A checkout in which a neighbour has an uncommitted line in shared.js."""
+
+    def __init__(self, box: Box, stopwatch: Stopwatch) -> None:
+        self._stopwatch = stopwatch
+        self._numbers = itertools.count()
+        self._path = ""
+        box.env["TMPDIR"] = str(box.home)
+        box.done("git", "init", "-q", "project")
+        self._root = box.cwd = box.cwd / "project"
+        for package, file in itertools.product(range(PACKAGES), range(FILES_PER_PACKAGE)):
+            box.write(f"node_modules/package-{package}/{file}.js", "module.exports = {};\n")
+        for name in ("shared.js", "own.js"):
+            box.write(name, "".join(f"step({number});\n" for number in range(40)))
+        box.write(".gitignore", "node_modules\n")
+        box.write(".lintstagedrc.json", json.dumps({"*.js": "prettier --write"}))
+        box.write(".pre-commit-config.yaml", json.dumps({"repos": [{"repo": "local", "hooks": [_CHECK]}]}))
+        box.done("sh", "-c", "git add . && git commit -qm base && synapse-git install")
+        box.done("sh", "-c", "synapse-git agents install claude --user")
+        SimulatedAgent(box, self._root, "neighbour").edit("shared.js", "step(35);", "neighbour();")
+        self._agent = SimulatedAgent(box, self._root, "committer")
+
+    def set_up(self, hook: str, path: str) -> None:
+        self._path = path
+        file = self._root / ".git/hooks/pre-commit"
+        file.unlink(missing_ok=True)
+        if hook:
+            script(file, hook)
+
+    def edit_and_commit(self) -> None:
+        """Only the command is timed. prettier has to fix the new line."""
+        self._agent.edit(self._path, "step(2);\n", f"step(2);\nmine( {next(self._numbers)} );\n")
+        command = "synapse-git commit -qm mine"
+
+        def commit() -> None:
+            ended = self._agent.shell(command)
+            assert ended.code == 0, ended.text
+
+        with self._agent.calling("Bash", command=command):
+            self._stopwatch.timing(commit)()
+
+
+def rows(box: Box) -> list[Row]:
+    cases = [
+        ("no hook, a shared file", "", "shared.js", 1.0),
+        ("pre-commit, no shared file", _PRE_COMMIT, "own.js", 1.0),
+        ("pre-commit, a shared file", _PRE_COMMIT, "shared.js", 1.3),
+    ]
+    if shutil.which("lint-staged") and shutil.which("prettier"):
+        hook = f"PATH=$PATH:{shlex.quote(os.environ['PATH'])} exec lint-staged -q"
+        cases.append(("lint-staged with prettier, a shared file", hook, "shared.js", 1.3))
+    # Both are installed in the same way, so that they start equally fast.
+    old_program, new_program = (Installation(box.home / name, BASELINE) for name in ("old", "new"))
+    new_program.upgrade()
+    (box.home / "box").mkdir()
+    stopwatch, measured = Stopwatch(), []
+    with Box(box.home / "box") as old_box:
+        old_program.activate(old_box)
+        new_program.activate(box)
+        old, new = _Project(old_box, stopwatch), _Project(box, stopwatch)
+        for what, hook, path, goal in cases:
+            old.set_up(hook, path)
+            new.set_up(hook, path)
+            seconds = medians({"old": old.edit_and_commit, "new": new.edit_and_commit}, ROUNDS, clock=stopwatch)
+            measured.append(
+                Row(f"`commit`, {what}; baseline: 0.14.0", seconds["new"] * 1e3, seconds["old"] * 1e3, goal)
+            )
+    return measured
