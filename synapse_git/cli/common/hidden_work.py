@@ -17,10 +17,13 @@ _PATIENCE_S = 90.0
 _POLL_S = 0.2
 
 
-def wait_until_back(context: Context, work: Work) -> None:
-    """Return once the history has the work again. Raises: CheckoutError, if the hooks take too long."""
+def wait_until_back(context: Context, work: Work, since: float = 0.0) -> None:
+    """Return once the history has the work again. ``since``: the Unix time of an earlier call, which saves work.
+
+    Raises: CheckoutError, if the hooks take too long.
+    """
     deadline = time.monotonic() + _PATIENCE_S
-    handled_at = time.time() - LONGEST_HOOKS_S
+    handled_at = since or time.time() - LONGEST_HOOKS_S
     # The next commit may hide the work again at once.
     while removals := work.store.removals_since(work.worktree, handled_at):
         handled_at = max(removal.entry.at for removal in removals)
