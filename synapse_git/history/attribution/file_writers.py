@@ -14,10 +14,11 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
-from synapse_git.history.attribution import evidence, generated_names, manifests
+from synapse_git.history.attribution import evidence, generated_names, manifests, tool_outputs
 from synapse_git.history.attribution.command_spans import CommandSpan
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Piece, Suspect
 from synapse_git.history.attribution.file_edits import Action
+from synapse_git.history.attribution.tool_outputs import Expectation, Manifest
 from synapse_git.history.attribution.writing_steps import JobRole, Kind, Purpose, Reach, Scope, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, CallKind, Cause, Writer, Writers
 
@@ -117,7 +118,8 @@ class Job(NamedTuple):
             return False
         if _names(self.call, changed.path):
             return True
-        if self.call.writes == "nothing" or (self.call.writes == "untracked" and changed.tracked):
+        is_expected = any(_expectation(step, self.call, changed) for step in self.call.steps or ())
+        if self.call.writes == "nothing" or (self.call.writes == "untracked" and changed.tracked and not is_expected):
             return False
         # A step without further reach has named its files, such as a redirection.
         reaching = [step for step in self.call.steps or () if step.reach is not Reach.NAMED or step.mentions]
@@ -145,6 +147,7 @@ class Changed(NamedTuple):
     ``may_be_from_git``: tells whether Git can have written the present content.
     ``is_dated``: see `Reading`. ``is_deleted``: ``at`` is that of its directory, which may have changed again since.
     ``spans``: lists when our own commands wrote in the repository. None if their times say nothing about this change.
+    ``manifests``: for a lock file, those from which it is made.
     """
 
     path: str
@@ -161,6 +164,7 @@ class Changed(NamedTuple):
     is_dated: bool = True
     is_deleted: bool = False
     spans: Callable[[], Sequence[CommandSpan]] | None = None
+    manifests: Sequence[Manifest] = ()
 
     @property
     def is_source(self) -> bool:
@@ -283,10 +287,19 @@ class Inquiry:
         return is_command and not self._had_ended(suspect) and bool(evidence.without_text([suspect]).suspects)
 
     def _explains_better(self, rival: Suspect, suspect: Suspect) -> bool:
+        expected = self._expectation(rival)
+        if expected > max(self._expectation(suspect), Expectation.POSSIBLE):
+            # A script or a generator may run the same tool, but is less likely to than an install.
+            if expected is Expectation.INSTALLED and suspect.step.purpose is Purpose.WRITES:
+                return not suspect.has_text
+            return not self._is_meant_to_write(suspect)
         # Git types nothing: it writes stored versions, and a commit's hooks fix the committer's files.
         if suspect.step.purpose not in _GITS_PURPOSES or rival.step.purpose in _GITS_PURPOSES:
             return False
         return rival.standing >= Evidence.ANYTHING and not self._is_meant_to_write(suspect)
+
+    def _expectation(self, suspect: Suspect) -> Expectation:
+        return _expectation(suspect.step, self._calls[suspect.agent, suspect.call], self._changed)
 
     def _had_ended(self, suspect: Suspect) -> bool:
         return (suspect.agent, suspect.call) in self._ended
@@ -337,7 +350,9 @@ class Inquiry:
         step = suspect.step
         if step.purpose in _GITS_PURPOSES:
             return self._is_meant_to_write(suspect)
-        return suspect.standing is Evidence.TARGET or step.reach is Reach.INSTALLED
+        if self._is_snapshot_of(step):
+            return True
+        return suspect.standing is Evidence.TARGET or step.reach is Reach.INSTALLED or bool(step.outputs)
 
     def _suspects_in_job(self, job: Job) -> Iterator[Suspect]:
         call = job.call
@@ -367,11 +382,14 @@ class Inquiry:
             case Purpose.WRITES:
                 return not self._has_finished(suspect)
             case Purpose.RUNS:
-                return False
+                return self._is_snapshot_of(suspect.step)
             case Purpose.CHECKS_OUT:
                 return self._may_be_from_git
             case Purpose.COMMITS:
                 return self._may_be_by_hooks(suspect)
+
+    def _is_snapshot_of(self, step: WritingStep) -> bool:
+        return step.runs_tests and tool_outputs.is_snapshot(self._changed.relative_path)
 
     def _has_finished(self, suspect: Suspect) -> bool:
         """Has it made its only change of the file? In ``mv a b && pytest``, a later one may be the person's save."""
@@ -481,7 +499,7 @@ def _standing(step: WritingStep, call: Call, changed: Changed) -> Evidence:
         relative = os.path.relpath(changed.path, worktree.root or "/")
         if not manifests.is_written_by_installers(relative):
             return Evidence.NONE
-    return evidence.standing_of(
+    standing = evidence.standing_of(
         step,
         changed.path,
         worktree.root,
@@ -489,6 +507,34 @@ def _standing(step: WritingStep, call: Call, changed: Changed) -> Evidence:
         is_near=worktree.is_in(step.scope, call.began),
         destructive=changed.destructive,
     )
+    if not standing and _expectation(step, call, changed):
+        return Evidence.TEST_OUTPUT
+    return standing
+
+
+def _expectation(step: WritingStep, call: Call, changed: Changed) -> Expectation:
+    """How much the step is expected to write this lock file, manifest or snapshot."""
+    if not (step.outputs or step.runs_tests or changed.manifests):
+        return Expectation.NONE
+    if changed.ignored or not changed.worktree.is_in(step.scope, call.began):
+        return Expectation.NONE
+    own = [manifest for manifest in changed.manifests if _has_changed(call, manifest)]
+    # Whoever adds a package changes the manifest and the lock file together.
+    has_rival_install = any(one.changed_at > call.began and not _spells(call, one.path) for one in changed.manifests)
+    if has_rival_install and step.reach is not Reach.INSTALLED:
+        return Expectation.NONE
+    expected = tool_outputs.expectation(step, changed.relative_path, has_own_manifest=bool(own))
+    if expected and (changed.clean or changed.is_deleted):
+        return Expectation.NONE
+    return expected
+
+
+def _has_changed(call: Call, manifest: Manifest) -> bool:
+    return _spells(call, manifest.path) or any(owner.may_be(call.agent) for owner in manifest.owners)
+
+
+def _spells(call: Call, path: str) -> bool:
+    return _names(call, path) or any(step.has_mention(path, by_its_end=True) for step in call.steps or ())
 
 
 def _is_ruled_out(step: WritingStep, call: Call, changed: Changed) -> bool:

@@ -83,6 +83,8 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     ``writes_once``: it changes each target at one moment, as ``mv`` does, and the call does not repeat it.
     ``edit``: what an edit tool does to its one target; None if its arguments do not tell.
     ``own_command``: our subcommand, if it writes only during its `CommandSpan`.
+    ``outputs``: patterns for the names of the lock files and manifests that its package manager updates.
+    ``runs_tests``: it may write snapshots.
     """
 
     kind: Kind
@@ -100,6 +102,8 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     writes_once: bool = False
     edit: FileEdit | None = None
     own_command: str = ""
+    outputs: tuple[str, ...] = ()
+    runs_tests: bool = False
 
     def has_target(self, path: str, within: str = "") -> bool:
         """Does one of its targets cover ``path``? With ``within``, only targets in that directory count."""

@@ -20,7 +20,7 @@ from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines.writers import NOBODY, Cause, Share, Writer
-from synapse_git.history.recording import relabel
+from synapse_git.history.recording import lock_manifests, relabel
 from synapse_git.history.recording.checkout.reading import Reading, may_be_from_git
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.losses import pending_recoveries
@@ -122,6 +122,7 @@ class Calls:
             is_dated=reading.is_dated,
             is_deleted=not reading.mode,
             spans=cache(partial(command_spans.read, tree.common_dir)) if has_spans else None,
+            manifests=lock_manifests.find(self._store, tree, reading.path) if scopes and not reading.ignored else (),
         )
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)

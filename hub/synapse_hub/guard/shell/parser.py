@@ -591,7 +591,7 @@ class _Shell:
         if words[0] in ("read", "mapfile", "readarray"):
             self._read_variables(words)
         outcome = self._run_started(words, directory, env)
-        self._add(words, directory, env)
+        self._add(words, directory, env, launchers=typed[: -len(words)])
         stdin = self._stdin
         position = len(self._line.commands) - 1
         outcome = outcome or _Outcome(self._finds_item(words), cache(lambda: self._output(position, stdin)))
@@ -673,14 +673,16 @@ class _Shell:
             self._line.patterns.update(word for word in words if word and word not in typed)
             self._subshell(_unknown)._run(words, directory, env)
 
-    def _add(self, words: list[Word], directory: str, env: dict[str, Word]) -> None:
+    def _add(self, words: list[Word], directory: str, env: dict[str, Word], launchers: Sequence[Word] = ()) -> None:
         patterns = frozenset(word for word in words if word and word in self._line.patterns)
         changes = file_changes.changes_of(words, directory, self._disk, patterns)
         order = Order(len(self._line.commands), self._line.succeeded, self._line.repeats)
         command = Command(words, directory, changes, patterns, env, self._disk.new_checkouts, self._typed, order)
         applies = reversed_patches.source_of(command, self._line.commands)
         sources = self._sources | self._line.input_sources
-        command = command._replace(outlines=self._outlines, sources=sources, applies=applies)
+        command = command._replace(
+            outlines=self._outlines, sources=sources, applies=applies, launchers=tuple(launchers)
+        )
         if self._disk.originals:
             command = new_worktrees.with_origin(command, self._disk)
         self._line.commands.append(command)

@@ -14,7 +14,7 @@ from synapse_git.base import layout
 from synapse_git.base.files import open_file
 from synapse_git.history.attribution import words
 from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, Scope, WritingStep
-from synapse_hub.guard.calls.intent import edit_steps, purposes, script_text
+from synapse_hub.guard.calls.intent import edit_steps, manager_outputs, purposes, script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.rules.commands import table
@@ -94,9 +94,17 @@ class _StepReader:
         for command in writing:
             name, role = purposes.name_of(command), purposes.role_of(command, _script_file(command))
             is_instant = _is_instant(command, commands)
+            runs_tests = programs.runs_tests(command)
             for step in self._of_command(command, processed):
                 writes_once = is_instant and bool(step.targets) and not command.order.repeats
-                yield replace(step, name=name, role=role, writes_once=writes_once)
+                yield replace(step, name=name, role=role, writes_once=writes_once, runs_tests=runs_tests)
+        for command in commands:
+            if lock_files := manager_outputs.of_run(command):
+                scope = self._around.scope(command, _operands(command))
+                name, role = purposes.name_of(command), purposes.role_of(command, _script_file(command))
+                yield WritingStep(
+                    Kind.PROGRAM, scope=scope, purpose=Purpose.RUNS, name=name, role=role, outputs=lock_files
+                )
 
     def _of_command(self, command: Command, processed: set[str]) -> Iterator[WritingStep]:
         if any(change.path for change in command.changes):
@@ -147,8 +155,9 @@ class _StepReader:
         elif formatted := programs.formatted_files(command):
             yield self._placed(WritingStep(Kind.PROGRAM, Reach.NAMED), command, formatted)
         else:
-            reach = Reach.INSTALLED if installers.is_install(command) else Reach.UNKNOWN
-            step = replace(_program_step(command), reach=reach, text=self._hashed("\n".join(given)))
+            step = replace(_program_step(command), text=self._hashed("\n".join(given)))
+            if installers.is_install(command):
+                step = replace(step, reach=Reach.INSTALLED, outputs=manager_outputs.of_install(command))
             yield self._placed(step, command, given)
 
     def _of_patch(self, command: Command) -> Iterator[WritingStep]:

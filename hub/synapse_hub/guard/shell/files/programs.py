@@ -69,12 +69,17 @@ _WRITING_VERBS = {
     **dict.fromkeys(("gh", "glab"), _names("checkout co clone download sync merge fork develop")),
     "synapse-git": _names("recover with undo commit split prepare land install uninstall apply run export"),
 }
-# Test runners and checkers write caches and reports, but no tracked file.
-_CHECKERS = _names(
-    "actionlint ava bandit bats behave biome coverage ctest cypress eslint flake8 golangci-lint hadolint jest karma "
-    "markdownlint mocha mypy nox oxlint phpstan phpunit playwright py.test py_compile pyflakes pylint pyright pytest "
-    "rspec rubocop shellcheck stylelint tox unittest vitest yamllint"
+# Test runners and checkers write caches and reports. For the tracked files that they write, see `tool_outputs`.
+_TEST_RUNNERS = _names(
+    "ava bats behave coverage ctest cypress jest karma mocha nox phpunit playwright py.test pytest rspec tox unittest "
+    "vitest"
 )
+_LINTERS = _names(
+    "actionlint bandit biome eslint flake8 golangci-lint hadolint markdownlint mypy oxlint phpstan py_compile pyflakes "
+    "pylint pyright rubocop shellcheck stylelint yamllint"
+)
+_CHECKERS = _TEST_RUNNERS | _LINTERS
+_STATIC_CHECK = re.compile(r"(.*[_.:-])?(lint|typecheck|vet|clippy)([:._-].*)?")
 # Formatters and compilers, which only check with one of these options.
 _FORMATTERS = _names("black cargo dotnet gofmt isort mix prettier ruff rustfmt terraform tsc vue-tsc")
 _CHECK_OPTIONS = _names("--check --check-only --diff --list-different --noEmit --verify-no-changes -check")
@@ -117,6 +122,22 @@ def formatted_files(command: Command) -> list[str]:
 def is_fixing_checker(command: Command) -> bool:
     """Is it a linter or a test runner with an option that makes it write, such as ``rubocop -a`` or ``jest -u``?"""
     return command.program in _CHECKERS and any(_FIXING.fullmatch(word or "") for word in command.words)
+
+
+def runs_tests(command: Command) -> bool:
+    """Does it run tests, with or without an option that updates their snapshots?"""
+    words = [word for word in command.words if not _FIXING.fullmatch(word or "")]
+    if words[:2] == ["cargo", "insta"]:
+        return True
+    if not words or not _only_checks(words):
+        return False
+    if command.program in _TEST_RUNNERS:
+        return True
+    if command.program in _FORMATTERS:  # `cargo check` only compiles, while `make check` tests
+        return not {"test", "t", "nextest"}.isdisjoint(words)
+    if "test" in words:
+        return command.program not in _LINTERS
+    return not any(word in _LINTERS or _STATIC_CHECK.fullmatch((word or "")[:200]) for word in words[:3])
 
 
 def only_reads(command: Command) -> bool:

@@ -64,6 +64,7 @@ class Command(NamedTuple):
     ``outlines``: of the typed words that are unknown; see `unknown_words`.
     ``applies``: if it applies a patch, the earlier command of the line that prints that.
     ``sources``: the commands whose output may be in its words or its input; see `word_sources`.
+    ``launchers``: the words of its wrappers, such as ``uv run``.
     """
 
     words: list[Word]
@@ -79,6 +80,7 @@ class Command(NamedTuple):
     outlines: tuple[str, ...] = ()
     applies: Command | None = None
     sources: int = 0
+    launchers: tuple[Word, ...] = ()
 
     @property
     def program(self) -> str:

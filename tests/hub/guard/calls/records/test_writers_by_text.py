@@ -156,3 +156,13 @@ def test_a_commit_gets_what_its_hook_writes_and_not_what_is_saved_before(box, re
     agents[0].shell("synapse-git commit -m work")
     agents[0].end(call)
     assert added(box) == {"claude-1": ["extra = 1", "# checked"], "you": ["# a note"]}
+
+
+def test_tests_update_the_lock_file_after_their_agents_edit_of_a_members_manifest(box, agents):
+    box.done("sh", "-ec", "echo '# lock' >uv.lock; git add uv.lock; git commit -qm lock -- uv.lock")
+    agents[0].write("src/pyproject.toml", "dependencies = ['mail']\n")
+    calls = [agent.begin("Bash", {"command": "make test"}) for agent in agents]
+    box.write("uv.lock", "# lock\nmail 1.0\n")
+    for agent, call in zip(agents, calls, strict=True):
+        agent.end(call)
+    assert added(box) == {"claude-1": ["dependencies = ['mail']", "mail 1.0"]}

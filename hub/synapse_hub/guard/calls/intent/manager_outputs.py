@@ -1,0 +1,44 @@
+"""Tell from a command's words which lock files and manifests its package manager updates."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base import package_managers
+from synapse_hub.guard.shell.files import installers, programs
+from synapse_hub.guard.shell.launchers import private_copies
+from synapse_hub.guard.shell.model.command import Command
+
+# These bring the lock file up to date before they build, test or run anything.
+_LOCKING_ON_RUN = ("bundle", "cargo", "dart", "deno", "dotnet", "flutter", "nix", "pixi", "swift", "uv")
+_FROZEN = frozenset({"--frozen", "--frozen-lockfile", "--immutable", "--locked", "--no-save", "--no-sync"})
+# Without a package, these subcommands follow the manifest and do not change it.
+_FOLLOWING = frozenset({"install", "i", "sync", "lock", "fetch", "restore", "dedupe", "prune"})
+
+
+def of_install(command: Command) -> tuple[str, ...]:
+    """List patterns for the names of the files that an install is meant to change."""
+    manager = package_managers.of_program(command.program)
+    if manager is None or not manager.lock_files or not _FROZEN.isdisjoint(command.words):
+        return ()
+    operands = [word or "?" for word in command.words[1:] if not (word or "").startswith("-")]
+    if operands[:1] in (["ci"], ["pip"], ["venv"]):
+        return ()
+    if _FOLLOWING.issuperset(operands):
+        return tuple(manager.lock_files.split())
+    return *manager.lock_files.split(), *manager.manifests.split()
+
+
+def of_run(command: Command) -> tuple[str, ...]:
+    """List the lock files that a command updates on the way, as ``cargo test`` and ``uv run pytest`` do."""
+    if not _FROZEN.isdisjoint([*command.launchers, *command.words]):
+        return ()
+    names = [os.path.basename(word or "") for word in command.launchers]
+    if command.program in _LOCKING_ON_RUN and not (programs.only_reads(command) or installers.is_install(command)):
+        names.append(command.program)
+    lock_files = []
+    for name in names:
+        manager = package_managers.of_program(name)
+        if manager and name in _LOCKING_ON_RUN and not private_copies.stays_inside(command):
+            lock_files += manager.lock_files.split()
+    return tuple(lock_files)

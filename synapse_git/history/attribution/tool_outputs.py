@@ -1,0 +1,58 @@
+"""Tracked files that a tool writes without being told to: lock files and test snapshots. Pure."""
+
+from __future__ import annotations
+
+import os
+from enum import IntEnum
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from synapse_git.history.attribution.writing_steps import Reach, WritingStep
+from synapse_git.history.lines.writers import Writers
+
+# Of Jest, Vitest, Bun, Deno, AVA, tap, Node, Playwright, Cypress, insta, syrupy, Go's libraries, Verify and VCR.
+# A plain `snapshots` may be an application's source.
+_SNAPSHOTS = """
+    *.snap *.snap.new *.pending-snap *.snapshot *.ambr *.golden *.received.* */snapshots/snap_*.py
+    */snapshots/*.[jt]s.md */__snapshots__/* */__*_snapshots__/* */__screenshots__/* */.snapshots/*
+    */tap-snapshots/* *.*-snapshots/* */cypress/snapshots/* */tests/snapshots/* */_snaps/* *cassettes/*.y*ml
+"""
+
+
+class Manifest(NamedTuple):
+    """A manifest of a changed lock file. ``path``: absolute. ``changed_at``: Unix seconds."""
+
+    path: str
+    changed_at: float
+    owners: Writers
+
+
+class Expectation(IntEnum):
+    """How much a step is expected to write a file, weakest first."""
+
+    NONE = 0
+    # It runs checks, which may install first, and its agent has changed the manifest.
+    POSSIBLE = 1
+    BY_PRODUCT = 2
+    # Also, its agent has changed the manifest.
+    OWN_BY_PRODUCT = 3
+    INSTALLED = 4
+
+
+def is_snapshot(path: str) -> bool:
+    """``path``: relative to the worktree's root."""
+    return any(fnmatchcase(f"/{path.lower()}", pattern) for pattern in _SNAPSHOTS.split())
+
+
+def expectation(step: WritingStep, path: str, *, has_own_manifest: bool) -> Expectation:
+    """Judge the relative ``path``. ``has_own_manifest``: the step's agent has changed a manifest of this lock file."""
+    name = os.path.basename(path)
+    if any(fnmatchcase(name, pattern) for pattern in step.outputs):
+        if step.reach is Reach.INSTALLED:
+            return Expectation.INSTALLED
+        return Expectation.OWN_BY_PRODUCT if has_own_manifest else Expectation.BY_PRODUCT
+    if step.runs_tests and is_snapshot(path):
+        return Expectation.BY_PRODUCT
+    if has_own_manifest and step.reach is Reach.UNTRACKED:
+        return Expectation.POSSIBLE
+    return Expectation.NONE

@@ -1,0 +1,32 @@
+"""Find the manifests of a changed lock file, which tell whose command had a reason to update it."""
+
+from __future__ import annotations
+
+import os
+import posixpath
+from contextlib import suppress
+
+from synapse_git.base import package_managers
+from synapse_git.history.attribution.tool_outputs import Manifest
+from synapse_git.history.lines.writers import NOBODY
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.storage.store import FileSet, Store
+
+
+def find(store: Store, tree: WorkingTree, path: str) -> list[Manifest]:
+    """List the manifests beside a lock file, and the changed ones below it. Empty for any other file."""
+    if not package_managers.is_lock_file(path) or not (worktree := store.worktree_at(tree.root)):
+        return []
+    states = store.files(worktree.id, FileSet.NOT_IGNORED)
+    folder = posixpath.dirname(path)
+    candidates = set(states)
+    with suppress(OSError):  # one that has just changed is not recorded yet
+        candidates.update(posixpath.join(folder, name) for name in os.listdir(tree.full(folder)))
+    found = []
+    for candidate in candidates:
+        if package_managers.is_manifest_of(candidate, path):
+            owners = states[candidate].ownership.owners if candidate in states else NOBODY
+            full = tree.full(candidate)
+            with suppress(OSError):
+                found.append(Manifest(full, os.lstat(full).st_ctime, owners))
+    return found

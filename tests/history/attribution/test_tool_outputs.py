@@ -1,0 +1,91 @@
+"""A lock file or snapshot belongs to the agent whose command writes it. No hub takes part."""
+
+import pytest
+
+from synapse_git.base import package_managers
+from synapse_git.history.attribution.file_writers import Job
+from synapse_git.history.attribution.tool_outputs import Manifest
+from synapse_git.history.lines.writers import Writer
+from tests.history.attribution.open_calls import BEGAN, NOW, OpenCalls
+
+SNAPSHOT = "src/__snapshots__/cart.test.js.snap"
+
+
+@pytest.fixture
+def calls(tmp_path):
+    return OpenCalls(tmp_path)
+
+
+def manifest_of(agent, changed_at=BEGAN - 1):
+    return [Manifest("/manifest", changed_at, frozenset({Writer((agent,))}))]
+
+
+@pytest.mark.parametrize(
+    ("command", "path"),
+    [
+        ("cargo test -q", "Cargo.lock"),
+        ("cargo clippy", "Cargo.lock"),
+        ("timeout 60 uv run pytest", "api/uv.lock"),
+        ("uv run -m pytest", "uv.lock"),
+        ("uv run sh -c 'mypy .'", "uv.lock"),
+        ("uv run ruff format app.py", "uv.lock"),
+        ("bundle exec rspec", "Gemfile.lock"),
+        ("npm test", SNAPSHOT),
+        ("npm test -- -u", SNAPSHOT),
+        ("npx vitest run", SNAPSHOT),
+        ("python -m pytest", "tests/__snapshots__/test_cart.ambr"),
+        ("cargo insta accept", "src/snapshots/cart.snap"),
+        ("npx playwright test", "e2e/cart.spec.ts-snapshots/cart.png"),
+    ],
+)
+def test_a_by_product_is_the_callers_also_beside_a_neighbours_build(calls, command, path):
+    call = calls.begin(command)
+    assert calls.names(path) == ["claude-1"]
+    assert Job(call, (NOW,)).wrote(calls.changed(path))
+    calls.begin("npm run build")
+    assert calls.names(path) == calls.names(path, tracked=False) == ["claude-1"]
+
+
+@pytest.mark.parametrize(
+    ("command", "path"),
+    [
+        ("cargo test", "Cargo.toml"),
+        ("cargo test", "uv.lock"),
+        ("cargo test --locked", "Cargo.lock"),
+        ("synapse-git alone -- uv run pytest", "uv.lock"),
+        ("npm test", "package-lock.json"),
+        ("npm test", "src/snapshots/store.js"),
+        ("npm run lint", SNAPSHOT),
+        ("git push", SNAPSHOT),
+    ],
+)
+def test_what_the_command_would_not_write_is_the_persons(calls, command, path):
+    calls.begin(command)
+    assert calls.names(path) == ["you"]
+
+
+def test_any_tests_may_update_the_lock_file_of_their_agents_manifest(calls):
+    calls.begin("make test")
+    for path in filter(package_managers.is_lock_file, package_managers.PATTERNS):
+        assert calls.names(path, manifests=manifest_of("claude-1")) == ["claude-1"]
+        assert calls.names(path, manifests=manifest_of("claude-2")) == ["you"]
+
+
+def test_the_persons_install_or_checkout_during_tests_is_theirs(calls):
+    calls.begin("cargo test")
+    assert calls.names("Cargo.lock", manifests=manifest_of("claude-1", NOW)) == ["you"]
+    assert calls.names("Cargo.lock", clean=True) == ["you"]
+
+
+def test_of_two_builds_that_of_the_manifests_writer_gets_the_lock_file(calls):
+    calls.begin("cargo build")
+    calls.begin("cargo test")
+    assert calls.names("Cargo.lock", manifests=manifest_of("claude-2")) == ["claude-2"]
+    assert calls.names("Cargo.lock") == ["claude-1 or claude-2"]
+
+
+@pytest.mark.parametrize("neighbour", ["npm run build", "npm ci && npm test", "uv sync", "make generate", "git pull"])
+def test_an_install_beside_a_neighbours_command_is_the_installers(calls, neighbour):
+    calls.begin(neighbour)
+    calls.begin("npm install mail")
+    assert calls.names("package.json") == calls.names("package-lock.json") == ["claude-2"]
