@@ -17,7 +17,8 @@ from synapse_git.base import files, processes
 from synapse_git.base.bounded import trim
 from synapse_git.history.attribution import command_spans, file_writers, hook_windows
 from synapse_git.history.attribution.evidence import Finding
-from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Job, Worktree
+from synapse_git.history.attribution.file_writers import Call, Changed, Job, Worktree
+from synapse_git.history.attribution.inquiry import Inquiry
 from synapse_git.history.attribution.step_writes import StepWrites
 from synapse_git.history.lines.writers import NOBODY, Cause, Share, Writer
 from synapse_git.history.recording import lock_manifests, relabel

@@ -3,7 +3,8 @@
 import os
 
 from synapse_git.history.attribution.evidence import Earlier
-from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Worktree
+from synapse_git.history.attribution.file_writers import Call, Changed, Worktree
+from synapse_git.history.attribution.inquiry import Inquiry
 from synapse_git.history.lines import line_matching
 from synapse_hub.guard.calls.intent import patch_context
 from synapse_hub.guard.calls.intent.call_intent import read_intent

@@ -7,7 +7,8 @@ import time
 import pytest
 
 from synapse_git.history.attribution.evidence import Earlier
-from synapse_git.history.attribution.file_writers import Call, Changed, Inquiry, Worktree
+from synapse_git.history.attribution.file_writers import Call, Changed, Worktree
+from synapse_git.history.attribution.inquiry import Inquiry
 from synapse_git.history.lines import line_matching
 from synapse_hub.guard.calls.intent.call_intent import read_intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings

@@ -14,6 +14,7 @@ LINES = "".join(f"item_{word} = load({number})\n" for number, word in enumerate(
 @pytest.fixture
 def agents(box, repo):
     box.write("src/items.py", LINES)
+    box.write("uv.lock", "# lock\n")
     box.done("git", "add", ".")
     box.done("git", "commit", "-qm", "items")
     return [SimulatedAgent.started(box, repo, name) for name in ("one", "two")]
@@ -159,7 +160,6 @@ def test_a_commit_gets_what_its_hook_writes_and_not_what_is_saved_before(box, re
 
 
 def test_tests_update_the_lock_file_after_their_agents_edit_of_a_members_manifest(box, agents):
-    box.done("sh", "-ec", "echo '# lock' >uv.lock; git add uv.lock; git commit -qm lock -- uv.lock")
     agents[0].write("src/pyproject.toml", "dependencies = ['mail']\n")
     calls = [agent.begin("Bash", {"command": "make test"}) for agent in agents]
     box.write("uv.lock", "# lock\nmail 1.0\n")
