@@ -8,6 +8,8 @@ from itertools import groupby
 from operator import attrgetter
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from synapse_git.history.attribution import evidence, generated_names, tool_outputs
 from synapse_git.history.attribution.evidence import Earlier, Evidence, Finding, Piece, Suspect
 from synapse_git.history.attribution.file_edits import Action
@@ -280,6 +282,8 @@ class Inquiry:
         has_run = confirmed.issuperset(finding.agents) or is_proven
         seen = 0.0 if has_run else time_within(self._changed, last)
         writer = Writer(finding.agents, "sure" if is_sure else "probably", seen, doubt=doubt)
+        if writer.is_probable and any(map(_is_editing_script, finding.suspects)) and self._is_source:
+            writer = replace(writer, by_script=True)
         exact = is_named and all(call.exact for call in calls)
         quoted = finding.evidence is Evidence.QUOTE and not any(suspect.step.is_patch for suspect in finding.suspects)
         generates = finding.evidence is Evidence.TEST_OUTPUT
@@ -301,6 +305,10 @@ class Inquiry:
             began=last.began,
             until=last.ended or self._changed.now,
         )
+
+
+def _is_editing_script(suspect: Suspect) -> bool:
+    return suspect.step.kind is Kind.SCRIPT and suspect.step.role is not JobRole.GENERATOR
 
 
 def _deletes(suspect: Suspect) -> bool:

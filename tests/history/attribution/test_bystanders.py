@@ -5,7 +5,9 @@ import pytest
 from synapse_git.history.attribution import command_spans
 from synapse_git.history.attribution.command_spans import CommandSpan
 from synapse_git.history.attribution.file_writers import Job
-from synapse_git.history.lines.writers import Writer
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.marked_lines import FRESH, Line
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writer
 from tests.history.attribution.open_calls import BEGAN, NEW, NOW, OLD, OpenCalls
 
 PUBLISH = (
@@ -92,3 +94,21 @@ def test_a_patch_that_applies_keeps_its_lines_beside_a_script(calls):
     calls.begin(patch(OLD, NEW))
     calls.begin(UNQUOTED)
     assert calls.names() == ["claude-1"]
+
+
+@pytest.mark.parametrize(
+    ("commands", "owners", "takes_over"),
+    [
+        ([UNQUOTED], {Writer(("codex-1",))}, True),
+        ([UNQUOTED, UNQUOTED], {Writer(("codex-1",))}, True),
+        (["ruff check --fix ."], {Writer(("codex-1",))}, False),
+        ([UNQUOTED], {PERSON}, False),
+    ],
+)
+def test_a_scripts_edit_of_an_agents_line_is_not_that_agents(calls, commands, owners, takes_over):
+    for command in commands:
+        calls.begin(command)
+    edited = OLD.replace("=port", "=abs(port)")
+    [writer] = calls.writers(new=edited)
+    written = line_owners.write([Line(OLD.encode(), frozenset(owners), NOBODY)], writer, [edited.encode()])
+    assert written.lines[-1].added_by == (FRESH if takes_over else owners)
