@@ -6,8 +6,9 @@ from synapse_git.base import texts
 
 
 def for_joint_commit(agent: str, other: str) -> str:
-    """Tell ``agent`` of the two handoffs after which one of them has all the changes."""
+    """Tell ``agent`` how its work and that of ``other`` get into one commit."""
     return (
-        f"For one commit of both, ask {texts.said(other)} to run `synapse-git handoff {texts.shell_operand(agent)}`, "
-        f"or give it your changes with `synapse-git handoff {texts.shell_operand(other)}`."
+        "Commit without --of: work that is tied goes in in order, or together once both of you have asked. "
+        f"To take over its work instead, ask {texts.said(other)} to run "
+        f"`synapse-git handoff {texts.shell_operand(agent)}`."
     )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from enum import Enum, auto
@@ -16,6 +17,8 @@ from synapse_git.base.versioned_files import Format, NewerFormat
 
 _CHOSEN_FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_CHOSEN = 1000
+# How long a model may take from the end of its wait to its first call.
+_WAKING_S = 30.0
 
 
 class ActorState(Enum):
@@ -43,7 +46,8 @@ class KnownActors:
 
     The hub passes its ``records``, which it keeps up to date. Others get the stored ones, read once at the first
     question. That may raise `HubUnreachable`, for a newer format. Only the hub knows subagents, and has ``waits``,
-    which tells whether a session waits for a claim. So a command asks `HubActors` for an `activity`.
+    which tells whether a session waits, and ``woken_at``, the Unix time at which its last wait ended.
+    So a command asks `HubActors` for an `activity`.
     """
 
     def __init__(
@@ -51,9 +55,11 @@ class KnownActors:
         env: Mapping[str, str],
         records: Mapping[str, Actor] | None = None,
         waits: Callable[[str], bool] = lambda _: False,
+        woken_at: Callable[[str], float] = lambda _: 0.0,
     ) -> None:
         self._env = env
         self._waits = waits
+        self._woken_at = woken_at
         self._hubs_records = records
 
     def get(self, name: str) -> Actor | None:
@@ -90,7 +96,7 @@ class KnownActors:
         session = name.partition(SUBAGENT)[0]
         if self.is_at_work(session):
             return Activity.WORKING if self.is_in_turn(name) else Activity.WAITING
-        return Activity.WAITING if self._waits(session) else Activity.IDLE
+        return Activity.WAITING if self._waits(session) or self._is_waking(session) else Activity.IDLE
 
     def activities(self) -> dict[str, Activity]:
         """Tell the `activity` of each session and subagent that has not ended."""
@@ -165,6 +171,14 @@ class KnownActors:
             trim(self._chosen, _MAX_CHOSEN)
             with suppress(OSError, NewerFormat):
                 _CHOSEN_FORMAT.write(self._chosen_file, {"is_open": self._chosen})
+
+    def _is_waking(self, session: str) -> bool:
+        """Has its wait just ended, and no hook has reported the turn that follows?"""
+        woken_at = self._woken_at(session)
+        if woken_at < time.time() - _WAKING_S:
+            return False
+        task = agent_tasks.of(self._env, session)
+        return task is not None and task.since < woken_at
 
     @cached_property
     def _records(self) -> Mapping[str, Actor]:

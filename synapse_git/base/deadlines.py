@@ -1,12 +1,14 @@
-"""The factor by which the test suite stretches the deadlines of hooks and commands, to pass on a busy machine.
+"""How the test suite changes the deadlines of hooks and commands, to pass on a busy machine and to save waits.
 
 It is not for users: a coding agent runs its tool unchecked if a hook outlasts the agent's own timeout.
 """
 
 import os
+from collections.abc import Mapping
 
 VARIABLE = "SYNAPSE_TEST_DEADLINE_FACTOR"
 _MAX_FACTOR = 10
+_COMMIT_WAIT_S = 60
 
 
 def _read_factor() -> int:
@@ -19,3 +21,9 @@ def _read_factor() -> int:
 
 
 FACTOR = _read_factor()
+
+
+def commit_wait_s(env: Mapping[str, str]) -> int:
+    """How long `commit` waits for another agent. Only the test suite changes that."""
+    given = env.get("SYNAPSE_TEST_COMMIT_WAIT_S", "")
+    return int(given) if given.isdecimal() else _COMMIT_WAIT_S

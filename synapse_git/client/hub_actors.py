@@ -8,6 +8,7 @@ from typing import Any
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.known_actors import Activity, KnownActors
+from synapse_git.agents.wait_graph import WaitEdge, WaitGraph
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hub_client
 
@@ -27,14 +28,10 @@ class HubActors(KnownActors):
         """Name the subagents of a session that have not finished."""
         return [name for name in self._answer["activities"] if agent_names.acts_for(session, name)]
 
-    def waits_for(self, waiter: str, holder: str) -> bool:
-        """Does ``waiter`` wait for ``holder``, directly or through other agents that wait?"""
-        reached = [waiter]
-        for name in reached:
-            for wait in self._answer["waits"]:
-                if agent_names.related(wait["agent"], name) and wait["holder"] not in reached:
-                    reached.append(wait["holder"])
-        return any(agent_names.related(name, holder) for name in reached[1:])
+    def waits(self) -> WaitGraph:
+        """Tell who waits for whom."""
+        listed = self._answer["waits"]
+        return WaitGraph([WaitEdge(wait["agent"], wait["holder"], wait.get("for_commit", False)) for wait in listed])
 
     @cached_property
     def _answer(self) -> dict[str, Any]:

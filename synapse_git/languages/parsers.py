@@ -14,7 +14,7 @@ from synapse_git.languages.plain_text import PlainText
 from synapse_git.languages.source import Mention, Source
 
 MAX_PARSED_BYTES = 1_000_000
-_MAX_CACHED = 128
+_MAX_CACHED = 32
 _cached_parse = ContextVar[Callable[[str, bytes], Source]]("cached_parse")
 
 _LANGUAGES = {

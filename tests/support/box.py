@@ -84,6 +84,7 @@ class Box:
         self._guest = hub_of is not None
         self.env = _environment(self.home, self._runtime)
         self.env[DEADLINE_VARIABLE] = str(self.deadline_factor)
+        self.env["SYNAPSE_TEST_COMMIT_WAIT_S"] = "0"
         if hub_of:
             self.env["XDG_STATE_HOME"] = hub_of.env["XDG_STATE_HOME"]
         self.state = Path(self.env["XDG_STATE_HOME"]) / "synapse-git"

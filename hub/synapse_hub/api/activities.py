@@ -1,4 +1,4 @@
-"""The route that tells commands what each agent is doing."""
+"""The routes about what each agent is doing."""
 
 from __future__ import annotations
 
@@ -7,8 +7,18 @@ import asyncio
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_hub.api import responses
+from synapse_git.base import repo_paths
+from synapse_git.base.repo_paths import WirePath
+from synapse_hub.api import requests, responses
+from synapse_hub.core.commands import Body
 from synapse_hub.service.services import Services
+
+
+class WakingBody(Body, frozen=True, kw_only=True):
+    """``awaited``: the paths of the wait that has ended."""
+
+    agent: str
+    awaited: tuple[WirePath, ...] = ()
 
 
 async def activities(services: Services, _: Request) -> Response:
@@ -16,6 +26,13 @@ async def activities(services: Services, _: Request) -> Response:
     by_name = await asyncio.to_thread(services.actors().activities)
     document = {
         "activities": {name: activity.value for name, activity in by_name.items()},
-        "waits": [{"agent": wait.agent, "holder": wait.holder} for wait in services.waiters.current()],
+        "waits": [edge._asdict() for edge in services.waiters.team_graph().edges],
     }
     return responses.document(document, services.hub.state.seq, services.hub.now())
+
+
+async def waking(services: Services, request: Request) -> Response:
+    """``POST /v2/waking``: an agent's wait has ended, so it is about to go on."""
+    body = await requests.read(request, WakingBody)
+    services.waiters.note_waking(body.agent, [*map(repo_paths.from_wire, body.awaited)])
+    return responses.document({}, services.hub.state.seq, services.hub.now())

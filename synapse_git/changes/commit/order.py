@@ -32,39 +32,42 @@ class Order(NamedTuple):
 class Trials:
     """Plans the commits around one request, each once. Make a new one when the work has changed.
 
-    ``ignored``: the reasons that tie nothing. Methods may raise `CheckoutError`.
+    ``ignored``: the reasons that tie nothing. ``known``: the plan of ``request``, if the caller has it.
+    Methods may raise `CheckoutError`.
     """
 
-    def __init__(self, work: Work, request: Request, ignored: Collection[str] = ()) -> None:
+    def __init__(self, work: Work, request: Request, ignored: Collection[str] = (), known: Plan | None = None) -> None:
         self._work = work
         self._request = request
         self._ignored = ignored
-        self._plans: dict[frozenset[str], Plan] = {}
+        self._plans: dict[frozenset[str], Plan] = {frozenset(request.writers): known} if known else {}
 
     def order(self) -> Order | None:
         """None if the commit also needs changes that are no agent's."""
         needed = self.needed()
         if needed is None:
             return None
-        for group in _groups(needed):
+        for group in _groups(needed[::-1]):  # whoever was found last has probably written first
             plan = self.plan(group)
             if plan.parts and not plan.ties:
-                return Order(needed, group)
+                return Order(needed, sessions_of(group))
         return Order(needed, [])
 
     def needed(self) -> list[str] | None:
         """Find only `Order.needed`. Empty if the commit is possible as it is."""
         own, others = list(self._request.writers), list[str]()
+        is_exact = True
         while (plan := self.plan([*own, *others])).ties:
             more = [name for name in _agents(plan.others) if name not in own and name not in others]
             if not more:
                 return None
             others += more
-        # A tie names all who have changed its place, so also later writers.
-        for group in _groups(others):
+            is_exact &= len(more) == 1
+        # A tie names all who have changed its place. If those are several, some may be later writers.
+        for group in () if is_exact else _groups(others):
             if not self.plan([*own, *group]).ties:
                 return group
-        return []
+        return others
 
     def plan(self, writers: Sequence[str]) -> Plan:
         """Plan the request if these are its writers, and else a commit of all their work."""

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.agents.known_actors import KnownActors
@@ -16,13 +15,6 @@ _MAX_COMMITS = 200
 _PERSON = Maker("", "")
 
 
-def record_partners(work: Work, commit: str, partners: Iterable[str], actors: KnownActors) -> None:
-    """Count a joint commit for the ``partners`` of the agent that has made it, too. Raises: CheckoutError."""
-    now = time.time()
-    made = [Maker(agent, actors.key_of(agent.partition(SUBAGENT)[0]), now) for agent in partners]
-    makers.record_partners(work.store, commit, made)
-
-
 def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
     """Does ``head`` contain a commit by ``agent`` that is unpushed, or from its current turn? Raises: CheckoutError.
 
@@ -33,6 +25,8 @@ def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
     turn = turns.newest(work.store, name) if agent else None
 
     def is_own(maker: Maker) -> bool:
+        if actors.key_of(agent.partition(SUBAGENT)[0]) in maker.partners:
+            return True
         is_of_earlier_session = session and maker.session not in ("", session.key)  # names are reused
         return is_called(maker.agent, agent) and not is_of_earlier_session
 
@@ -49,4 +43,3 @@ def _makers(work: Work, *revisions: str) -> Iterator[Maker]:
         maker = makers.of(work.store, "commit", commit) or _PERSON
         for original in maker.originals or [commit]:
             yield makers.of(work.store, "commit", original) or _PERSON
-            yield from makers.partners_of(work.store, original)

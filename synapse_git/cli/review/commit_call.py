@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command_lines import CommandLine, repeated
 
 ANY_MESSAGE = ("-m", "TEXT")
+# The messages of a joint commit must fit into one argument together.
+_MAX_MESSAGE_BYTES = 32_000
 
 
 class CommitCall(NamedTuple):
@@ -61,3 +65,35 @@ def message_options(messages: Sequence[str], file: str | None, directory: str) -
     if all(map(str.isprintable, messages)):
         return repeated("-m", messages)
     return ANY_MESSAGE
+
+
+def read_message(options: Sequence[str]) -> tuple[str, list[str]]:
+    """Read the message that these options of `git commit` give; '' if they give none. Raises: UsageError.
+
+    A pipe can be read only once, so this also returns options that have the text in the file's place.
+    """
+    paragraphs, others = [], []
+    for option in options:
+        name, _, value = option.partition("=")
+        if name == "--message":
+            paragraphs.append(value)
+        elif name == "--file":
+            paragraphs.append(_read(value))
+        else:
+            others.append(option)
+    message = os.fsencode("\n\n".join(paragraphs)).decode(errors="replace").strip()
+    return message, [*(f"--message={text}" for text in paragraphs), *others]
+
+
+def _read(path: str) -> str:
+    try:
+        if path == "-":
+            content = sys.stdin.buffer.read(_MAX_MESSAGE_BYTES + 1)
+        else:
+            with open(path, "rb") as file:
+                content = file.read(_MAX_MESSAGE_BYTES + 1)
+    except OSError as error:
+        raise UsageError(f"the message in {texts.said(path)} cannot be read: {error.strerror}") from None
+    if len(content) > _MAX_MESSAGE_BYTES or b"\0" in content:
+        raise UsageError(f"a commit that has to wait needs a text of at most {_MAX_MESSAGE_BYTES} bytes as its message")
+    return os.fsdecode(content)

@@ -4,20 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.agents import agent_states, background_waits, handoff_advice
+from synapse_git.agents import agent_states, background_waits
 from synapse_git.agents.known_actors import Activity
+from synapse_git.agents.printed_waits import PrintedWait
 from synapse_git.base import texts
 from synapse_git.base.errors import Refused
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit import prerequisites
-from synapse_git.changes.commit.planning import Plan, Request
+from synapse_git.changes.commit.order import Trials
+from synapse_git.changes.commit.planning import Plan, Request, WriterInFile
 from synapse_git.changes.dividing.cuts import DOUBTS
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.work import moves
 from synapse_git.changes.work.checkout_work import Work, by, matches, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.review import commit_tested
 from synapse_git.cli.review.commit_call import CommitCall
+from synapse_git.cli.review.commit_wait import will_commit
 from synapse_git.client.hub_actors import HubActors
 from synapse_git.history.lines.writers import NOBODY, YOU
 
@@ -30,31 +34,58 @@ def refusal(context: Context, work: Work, request: Request, plan: Plan, call: Co
     own = " and ".join(map(texts.said, request.writers))
     if isinstance(work, TurnWork):
         own = " and ".join(f"turn {number}" for number in sorted(work.numbers))
-    others = work_access.all_called(context, names_of(plan.others))
-    places = [f"{tie.place}: {tie.detail}" for tie in plan.ties[:_SHOWN]]
-    if len(plan.ties) > _SHOWN:
-        places.append(texts.count(len(plan.ties) - _SHOWN, "more place"))
-    is_later = any(tie.reason not in ("outdated", "superseded") for tie in plan.ties)
-    relation = "build on uncommitted ones of" if is_later else "were rewritten by"
-    detail = f"the changes of {own} {relation} {others}. {'; '.join(places)}. Nothing was committed"
     if isinstance(work, TurnWork):
-        fix = _for_turns(work, request, plan)
+        fix = _for_turns(context, work, request, plan, call)
     elif all(work_access.may_act_for(context, work, name) for name in names_of(plan.others)):
         fix = _for_owner(context, work, request, plan, call)
     else:
-        fix = _for_agent(context, work, request, plan, call)
-        if wait := _background_wait(context, work, request, plan):
-            fix = f"Commit your other files: {_other_files(call)}. {wait}"
-        fix = " ".join([*_handoffs(context, work, plan), fix])
+        fix = f"{adoption(context, work, plan)} {_for_agent(context, work, request, plan, call)}".lstrip()
     if all(tie.reason == "name" for tie in plan.ties):
-        fix = f"If the name is also defined elsewhere, add --force. {fix}"
+        fix = f"{about_force(plan)} {fix}"
     elif all(tie.reason in ("name", "superseded") for tie in plan.ties):
         fix = f"{fix}. If the earlier text holds no secret, add --force to commit it as it was"
     elif any(tie.reason == "unparsed" for tie in plan.ties):
         fix = " ".join([*_without_parser(context, work, request, plan, call), fix])
     if call.amended:
         fix = f"If another commit is made first, leave out --amend, since it would change that commit. {fix}"
-    return Refused(output.problem("", detail) | {"fix": fix})
+    return Refused(output.problem("", reason(context, own, plan)) | {"fix": fix})
+
+
+def reason(context: Context, own: str, plan: Plan) -> str:
+    """Say where the changes of ``own`` are tied to those of others."""
+    others = work_access.all_called(context, names_of(plan.others))
+    places = [f"{tie.place}: {tie.detail}" for tie in plan.ties[:_SHOWN]]
+    if len(plan.ties) > _SHOWN:
+        places.append(texts.count(len(plan.ties) - _SHOWN, "more place"))
+    is_later = any(tie.reason not in ("outdated", "superseded") for tie in plan.ties)
+    relation = "build on uncommitted ones of" if is_later else "were rewritten by"
+    return f"the changes of {own} {relation} {others}. {'; '.join(places)}. Nothing was committed"
+
+
+def about_force(plan: Plan) -> str:
+    """Say how to overrule ties that are only a guess; '' if any is certain."""
+    if all(tie.reason == "name" for tie in plan.ties):
+        return "If the name is also defined elsewhere, add --force."
+    if all(tie.reason in DOUBTS for tie in plan.ties):
+        return "If each change can stand alone, add --force and check the commit."
+    return ""
+
+
+def adoption(context: Context, work: Work, plan: Plan) -> str:
+    """Say how the agent takes the uncertain lines that tie its commit, if they may be its own; else return ''."""
+    tied_to = names_of(writer for writer in plan.others if not writer.is_doubtful)
+    for name, paths in work.uncertain([work_access.acting_agent(context)]).items():
+        if name in tied_to:
+            adopt = work_access.for_files(context, work, ["adopt", name], paths)
+            return f"If you made all the changes that count as by {texts.said(name)}, run `{adopt}`, and commit again."
+    return ""
+
+
+def wait_advice(context: Context, root: str, paths: Sequence[str]) -> str:
+    """Print the wait that works for the calling agent. The command stands last."""
+    if background_waits.is_woken(context.hub, work_access.acting_agent(context)):
+        return background_waits.without_claiming(root, paths)
+    return background_waits.short_advice(PrintedWait(root, tuple(paths)).operands)
 
 
 def _without_parser(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> Iterator[str]:
@@ -75,8 +106,8 @@ def _without_parser(context: Context, work: Work, request: Request, plan: Plan, 
             yield f"All your own edits in {files} can be discarded: `{undo}`."
         else:
             yield f"The later changes in {files} can be undone: `{undo}`."
-    if all(tie.reason in DOUBTS for tie in plan.ties):
-        yield "If each change can stand alone, add --force and check the commit."
+    if force := about_force(plan):
+        yield force
 
 
 def _commit_of_earlier(work: Work, request: Request, plan: Plan, call: CommitCall) -> Sequence[str]:
@@ -114,31 +145,32 @@ def _without_turns(work: Work) -> Work:
     return Work(work.store, work.worktree, work.tree)
 
 
-def _for_turns(work: Work, request: Request, plan: Plan) -> str:
+def _for_turns(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
     needed = [name for name in commit_plan.with_all_needed(work, request, plan) if name not in request.writers]
     numbers = sorted(map(turn_number, needed))
     if not all(numbers):
-        return "Commit those first, or name only the other files"
+        return _for_working_agents(context, _without_turns(work), plan, call) or "Commit those first"
     options = " ".join(f"--turn {number}" for number in numbers)
-    return f"Add {options} to commit them together, or name only the other files"
+    return f"Add {options} to commit them together"
 
 
 def _for_owner(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
     """For a caller who may commit the other changes too."""
-    together = _together(context, work, request, plan, call)
+    together = _together(context, work, request, plan, call, prerequisites.find(work, request, plan))
     if _can_go_first(work, plan):
         return f"Commit those first, or {together}"
-    return f"Name only the other files, or {together}"
+    return f"You can {together}"
 
 
-def _together(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
+def _together(
+    context: Context, work: Work, request: Request, plan: Plan, call: CommitCall, needed: Sequence[WriterInFile]
+) -> str:
     """The clause and command for a commit that takes others' changes only from the files where it needs them."""
-    needed = prerequisites.find(work, request, plan)
     partners = sorted({change.writer for change in needed}.difference(request.writers))
     shared = work_access.with_both_names(work, {change.path for change in needed})
     whose = work_access.all_called(context, partners)
     taken = f"all changes by {whose} in {output.listed(shared)}"
-    words = call.of([*partners, *request.writers]).words
+    words = _words_for(call, [*partners, *request.writers])
     rest = [part.file for part in plan.parts if part.file.path not in shared]
     # --of applies to every path, and naming a file takes its uncertain lines. Such files need a commit of their own.
     owners = NOBODY.union(*(file.owners for file in rest))
@@ -151,40 +183,37 @@ def _together(context: Context, work: Work, request: Request, plan: Plan, call: 
 
 
 def _for_agent(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
-    states = agent_states.read(context.hub, HubActors(context.hub))
-    idle = [name for name in names_of(plan.others) if states.of(name).is_idle_or_ended]
-    if not idle and _can_go_first(work, plan):
-        return f"Wait until those are committed, or commit your other files: {_other_files(call)}"
-    if fix := _for_joined_files(context, work, request, plan, call):
+    if fix := _for_working_agents(context, work, plan, call) or _for_joined_files(context, work, request, plan, call):
         return fix
-    together = _together(context, work, request, plan, call)
-    why = f"{idle[0]} is idle. " if idle else ""
-    partners = {change.writer for change in prerequisites.find(work, request, plan)}.difference(request.writers)
-    if partners and all(states.of(name).activity is Activity.IDLE for name in partners):
-        return f"{why}Commit your other files: {_other_files(call)}. Or run this, which asks the user, to {together}"
-    return f"{why}Commit your other files: {_other_files(call)}. The user can {together}"
-
-
-def _handoffs(context: Context, work: Work, plan: Plan) -> list[str]:
-    """The advice for each working agent in the way, unless those can simply commit first."""
-    states = agent_states.read(context.hub)
-    working = [name for name in names_of(plan.others) if states.of(name).state == "working"]
-    if not working or _can_go_first(work, plan):
-        return []
-    return [handoff_advice.for_joint_commit(work_access.acting_agent(context), name) for name in working]
-
-
-def _background_wait(context: Context, work: Work, request: Request, plan: Plan) -> str:
-    """How to wait until the agents in the way have committed or are idle. Empty if none works, or nothing wakes."""
     states = agent_states.read(context.hub, HubActors(context.hub))
-    working = [name for name in names_of(plan.others) if states.of(name).state == "working"]
-    if not working or not background_waits.is_woken(context.hub, work_access.acting_agent(context)):
-        return ""
     needed = prerequisites.find(work, request, plan)
-    paths = sorted({change.path for change in needed if change.writer in working})
-    if not paths:
+    together = _together(context, work, request, plan, call, needed)
+    partners = sorted({change.writer for change in needed}.difference(request.writers))
+    idle = [name for name in partners if states.of(name).is_idle_or_ended]
+    why = f"{idle[0]} is idle. " if idle else ""
+    if partners and all(states.of(name).activity is Activity.IDLE for name in partners):
+        return f"{why}Run this, which asks the user, to {together}"
+    return f"{why}The user can {together}"
+
+
+def _for_working_agents(context: Context, work: Work, plan: Plan, call: CommitCall) -> str:
+    """Advise an agent whose kind of commit does not wait by itself, if only working agents are in its way."""
+    agent, others = work_access.acting_agent(context), names_of(plan.others)
+    if not agent or will_commit(context, others) != others:
         return ""
-    return f"{texts.said(working[0])} is working. {background_waits.without_claiming(work.tree.root, paths)}"
+    order = Trials(work, Request([agent])).order()
+    if order is None or will_commit(context, order.needed) != order.needed:
+        return ""
+    awaited = order.first or others
+    is_circle = bool(order.needed) and not order.first
+    is_awaited = any(HubActors(context.hub).waits().leads_to(name, agent) for name in awaited)
+    if call.amended or is_circle or is_awaited:
+        whole = call._replace(writers=(), turns=(), paths=()).as_new_commit().line
+        if work_access.is_elsewhere(context, work):
+            whole = whole._replace(directory=work.tree.root)
+        return f"A new commit of all your work waits for theirs by itself: {whole}"
+    paths = [file.path for file in work.files() if any(map(by(*awaited), file.owners))]
+    return wait_advice(context, work.tree.root, paths[:_SHOWN])
 
 
 def _for_joined_files(context: Context, work: Work, request: Request, plan: Plan, call: CommitCall) -> str:
@@ -198,17 +227,17 @@ def _for_joined_files(context: Context, work: Work, request: Request, plan: Plan
     partners = names_of(NOBODY.union(*(joined[path] for path in paths)))
     if YOU in partners:
         return ""
-    words = call.of([work_access.acting_agent(context), *partners]).words
+    words = _words_for(call, [work_access.acting_agent(context), *partners])
     together = work_access.for_files(context, work, words, sorted(paths))
     states = agent_states.read(context.hub, HubActors(context.hub))
-    if working := [name for name in partners if states.of(name).activity in (Activity.WORKING, Activity.WAITING)]:
-        whom = " and ".join(map(texts.said, working))
-        return f"Commit your other files: {_other_files(call)}. Once {whom} is idle, commit both: {together}"
+    if any(states.of(name).activity in (Activity.WORKING, Activity.WAITING) for name in partners):
+        return ""
     return f"Commit both together, and then the rest of yours: {together}"
 
 
-def _other_files(call: CommitCall) -> str:
-    return f"{call._replace(paths=()).line} -- PATH…"
+def _words_for(call: CommitCall, writers: Sequence[str]) -> Sequence[str]:
+    """The call for some files of several writers. `alone` cannot test such a part, so it is made without that check."""
+    return call._replace(flags=[flag for flag in call.flags if flag != commit_tested.OPTION]).of(writers).words
 
 
 def _can_go_first(work: Work, plan: Plan) -> bool:

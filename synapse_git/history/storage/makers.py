@@ -10,7 +10,6 @@ from synapse_git.history.storage.store import Store
 from synapse_git.repo import git
 
 Kind = Literal["commit", "stash", "rebase"]
-_PARTNERS = "commit-partner-1"
 
 
 class Maker(NamedTuple):
@@ -22,6 +21,7 @@ class Maker(NamedTuple):
     ``originals``: for a commit that copies others, those in which its changes were first made. It is among them itself,
     unless it was only rebased.
     ``is_tentative``: `land` has made the commit in a temporary worktree, so it may never have reached a branch.
+    ``partners``: the keys of the other sessions whose work is in a joint commit.
     """
 
     agent: str
@@ -32,6 +32,7 @@ class Maker(NamedTuple):
     passed_to: str = ""
     originals: tuple[str, ...] = ()
     is_tentative: bool = False
+    partners: tuple[str, ...] = ()
 
 
 def record(store: Store, kind: Kind, key: str, maker: Maker) -> None:
@@ -43,16 +44,6 @@ def of(store: Store, kind: Kind, key: str) -> Maker | None:
     if raw is None:
         return None
     return _decode(raw)
-
-
-def record_partners(store: Store, commit: str, partners: Sequence[Maker]) -> None:
-    """Store the agents who have asked for a joint commit, besides its maker."""
-    for partner in partners:
-        store.put_fact(_PARTNERS, f"{commit} {partner.agent}", _encode(partner))
-
-
-def partners_of(store: Store, commit: str) -> list[Maker]:
-    return [*map(_decode, store.facts_with_prefix(_PARTNERS, f"{commit} "))]
 
 
 def pass_on(store: Store, giver: str, giver_key: str, successor_key: str) -> None:
@@ -91,4 +82,5 @@ def _encode(maker: Maker) -> bytes:
 def _decode(raw: bytes) -> Maker:
     found = json.loads(raw)
     found["originals"] = tuple(found.get("originals", ()))
+    found["partners"] = tuple(found.get("partners", ()))
     return Maker(**{key: found[key] for key in Maker._fields if key in found})

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 
 from synapse_git.agents import agent_names
 from synapse_git.base.claim_kinds import ClaimKind
-from synapse_git.history.storage import landing_journal
+from synapse_git.history.storage import landing_journal, makers
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -19,7 +20,7 @@ from synapse_hub.guard.claims.checks import Action
 from synapse_hub.guard.claims.finished import Ending
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Committed
 from synapse_hub.guard.sessions.notices import Notices
-from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.sessions.registry import Sessions, top
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
@@ -48,21 +49,43 @@ class MoveNotices:
             notices.set_branch(agent, here.root, branch)
 
     def committed(self, here: Checkout, commit: Ending, tip: str) -> None:
-        """Tell the holders of claims whose files somebody else has committed.
+        """Tell the agents whose claimed files, or whose lines, somebody else has committed.
 
         ``tip``: the last of those commits. ``HEAD`` may be on another branch by now.
         """
+        claimed = defaultdict[str, set[str]](set)
         for claim in self._services.claims.around(here.namespace(), here.tree()):
-            if claim.owner == commit.agent or not commit.touches(claim):
-                continue
-            held = filter(Paths(claim.scope()).touch, sorted(commit.files))
-            # Where the holder still has lines, another writer has committed only its own.
-            files = Spelling(here).all([path for path in held if claim.owner not in commit.writers.get(path, ())])
-            if files and (commit.agent or not self._work.runs(claim.owner)):
-                who = "The user" if commit.agent == agent_names.person(self._sessions.env) else commit.agent
-                by_edits = claim.kind is ClaimKind.AUTOMATIC
-                notice = Committed(here.root, claim.owner, tuple(files), who or "Somebody", tip, by_edits)
-                self._sessions.notices.post(claim.owner, notice)
+            if claim.owner != commit.agent and commit.touches(claim):
+                held = [*filter(Paths(claim.scope()).touch, sorted(commit.files))]
+                claimed[top(claim.owner)].update(held)
+                self._tell_owner(here, commit, tip, claim.owner, held, by_edits=claim.kind is ClaimKind.AUTOMATIC)
+        # Only one of a shared file's writers has its claim.
+        for agent in self._sessions.in_checkout(here.root):
+            if agent == top(agent) and not agent_names.related(agent, commit.agent):
+                unclaimed = sorted(set(commit.files) - claimed[agent])
+                self._tell_owner(here, commit, tip, agent, self._written_by(agent, here, unclaimed), by_edits=True)
+
+    def _tell_owner(
+        self, here: Checkout, commit: Ending, tip: str, owner: str, paths: Sequence[str], *, by_edits: bool
+    ) -> None:
+        # Where the owner still has lines, another writer has committed only its own.
+        files = Spelling(here).all([path for path in paths if owner not in commit.writers.get(path, ())])
+        if not files or (not commit.agent and self._work.runs(owner)):
+            return
+        maker = makers.of(self._work.histories.of(here).store, "commit", tip)
+        if maker and self._sessions.actors.key_of(top(owner)) in maker.partners:
+            return  # it hears of a joint commit from its own command
+        who = "The user" if commit.agent == agent_names.person(self._sessions.env) else commit.agent
+        self._sessions.notices.post(owner, Committed(here.root, owner, tuple(files), who or "Somebody", tip, by_edits))
+
+    def _written_by(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
+        """Select the files in which ``agent`` had lines at their last change. The notice checks the commit itself."""
+        recorder, written = self._work.checkout(here).recorder, []
+        for path, name in zip(paths, Spelling(here).all(paths), strict=True):
+            for stored in recorder.store.latest_entries_of(recorder.id, name.removeprefix(f"{here.prefix}/"), 1):
+                if any(writer.may_be(agent) for writer in (stored.entry.writer, *stored.entry.owners)):
+                    written.append(path)
+        return written
 
     def changed_unchecked(self, here: Checkout, action: Action, paths: Collection[str]) -> None:
         """Git has changed ``paths`` without asking a hook. Log that for the claimed ones, which tells their holders."""

@@ -20,7 +20,7 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 def reader(sessions: Sessions, agent: str) -> Reader:
     """Describe the agent for which a decision is worded."""
-    return Reader(sessions.env, agent, sessions.actors, sessions.is_woken(agent))
+    return Reader(sessions.env, agent, sessions.actors, sessions.is_woken(agent), sessions.waiters.graph())
 
 
 def refuse_if_final(sessions: Sessions, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:

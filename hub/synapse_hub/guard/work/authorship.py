@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
@@ -52,11 +52,17 @@ class Authorship:
         self._mixed_on: dict[str, str] = {}
         # By git dir and HEAD: the person's lines in the expected commit.
         self._corrections: dict[tuple[str, str], str] = {}
+        # Likewise, the other agents for which it is made.
+        self._partners: dict[tuple[str, str], tuple[str, ...]] = {}
 
-    def expect_commit(self, here: Checkout, *, has_persons_work: bool, corrections: str) -> None:
+    def expect_commit(
+        self, here: Checkout, *, has_persons_work: bool, corrections: str, partners: Sequence[str] = ()
+    ) -> None:
         """An agent's commit has passed its check. ``corrections``: from `committed_corrections.describe`."""
         self._corrections[here.git_dir, refs.head(here.git_dir)] = corrections
         trim(self._corrections, _MAX_EXPECTED_COMMITS)
+        self._partners[here.git_dir, refs.head(here.git_dir)] = tuple(partners)
+        trim(self._partners, _MAX_EXPECTED_COMMITS)
         if has_persons_work:
             self._mixed_on[here.git_dir] = refs.head(here.git_dir)
         else:
@@ -66,12 +72,14 @@ class Authorship:
         """``name``: what its maker went by, for `log`. A person may have chosen one."""
         has_persons_work = self._mixed_on.get(here.git_dir) == old_head
         maker = Maker(agent, self._sessions.id_of(agent), time.time(), name, has_persons_work)
-        maker = maker._replace(is_tentative=combine.is_temporary(here.root))
+        parent = old_head if old_head.strip("0") else ""  # the reflog has zeros before the first commit
+        partners = self._partners.pop((here.git_dir, parent), ())
+        keys = tuple(self._sessions.actors.key_of(top(partner)) for partner in partners) if agent else ()
+        maker = maker._replace(is_tentative=combine.is_temporary(here.root), partners=keys)
         store = self._histories.of(here).store
         # A pick or an amend within the same second can give the very same commit again.
         if makers.of(store, "commit", commit) is None:
             makers.record(store, "commit", commit, maker)
-        parent = old_head if old_head.strip("0") else ""  # the reflog has zeros before the first commit
         corrections = self._corrections.pop((here.git_dir, parent), "")
         if agent and corrections:
             self._sessions.notices.add_for_person(top(agent), f"Commit {commit[:8]} includes {corrections}.")

@@ -158,8 +158,10 @@ def test_the_second_waiter_of_a_cycle_is_told_to_release(agents):
     first, second = agents
     first.run("synapse-git claim notes.txt -t notes")
     second.run("synapse-git claim src -t basket")
-    wait = Wait(first, first.write(FILE, check=False).refusal)
     command = re.search(r"synapse-git claim .*", second.write("notes.txt", check=False).refusal)[0]
+    wait = Wait(first, first.write(FILE, check=False).refusal)
+    later_refusal = second.write("notes.txt", check=False).refusal
+    assert "The holder is waiting for you" in later_refusal and "--wait" not in later_refusal
 
     said = second.run(command, check=False).result.text
 

@@ -59,7 +59,7 @@ def _wait_for_writers(move: HeadMove, reader: Reader) -> str:
     wait = PrintedWait(move.place.root, move.at_work.being_edited[:_MAX_AWAITED_FILES])
     if reader.is_woken:
         return background_waits.advice(wait.command)
-    return f"Do your other work first, or wait:  synapse-git check --wait 100s {wait.operands}"
+    return background_waits.short_advice(wait.operands)
 
 
 def _holder_ways(decision: Decision, reader: Reader) -> Sequence[str]:

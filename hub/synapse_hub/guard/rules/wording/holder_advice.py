@@ -9,6 +9,7 @@ from synapse_git.agents import agent_tasks, background_waits, ended_holders
 from synapse_git.agents.ended_holders import has_ended, takeover
 from synapse_git.agents.known_actors import Activity, KnownActors
 from synapse_git.agents.rights import Relation
+from synapse_git.agents.wait_graph import WaitGraph
 from synapse_git.base import texts
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core import refusals
@@ -32,6 +33,7 @@ class Reader(NamedTuple):
     agent: str
     actors: KnownActors
     is_woken: bool = False
+    waits: WaitGraph = WaitGraph()
 
 
 def ask(holder: str) -> str:
@@ -59,9 +61,11 @@ def about_name(reader: Reader, holder: str) -> list[str]:
 
 
 def about_lines(reader: Reader, changed: ChangedLines, holder: Owner) -> list[str]:
-    """The same for an edit of its lines. A working holder is worth a wait."""
+    """The same for an edit of its lines. A holder that goes on by itself is worth a wait."""
+    if way := _instead_of_waiting(reader, [holder.name]):
+        return [way]
     ways = about_owner(reader, holder)
-    if holder.relation is not Relation.WORKING:
+    if holder.relation not in (Relation.WORKING, Relation.WAITING):
         return ways
     if reader.is_woken:
         return [*ways, background_waits.without_claiming(changed.place.root, [changed.path])]
@@ -74,6 +78,8 @@ def about_claims(reader: Reader, claimed: Claimed, *, offers_wait: bool) -> list
     if not conflicts:
         return []
     holder = str(conflicts[0]["owner"])
+    if offers_wait and (way := _instead_of_waiting(reader, [conflict["owner"] for conflict in conflicts])):
+        return [way]
     wait = background_wait(reader, claimed.here, conflicts) if offers_wait else ""
     if not wait and (ended := ended_holders.advice(reader.env, claimed.problem, for_agent=True)):
         return ended
@@ -100,7 +106,8 @@ def background_wait(reader: Reader, here: Checkout, conflicts: Conflicts) -> str
         return ""
     if any(has_ended(reader.env, conflict["owner"]) for conflict in conflicts):
         return ""
-    return background_waits.for_claims(reader.agent, here, conflicts)
+    holders = [conflict["owner"] for conflict in conflicts]
+    return _instead_of_waiting(reader, holders) or background_waits.for_claims(reader.agent, here, conflicts)
 
 
 def about_command(conflict: Mapping[str, Any]) -> str:
@@ -120,6 +127,14 @@ def of_problem(reader: Reader, problem: Mapping[str, Any], action: str) -> Expla
     return Explanation(texts.said(reason, most=None), ways, details, code=problem.get("reason", ""))
 
 
+def _instead_of_waiting(reader: Reader, holders: Sequence[str]) -> str:
+    """Say what to do if one of ``holders`` waits for the reader; else return ''."""
+    if reader.waits.needs_commit_of(holders, reader.agent):
+        return background_waits.WaitEnd.COMMIT_AWAITED.advice
+    is_cycle = any(reader.waits.leads_to(holder, reader.agent) for holder in holders)
+    return background_waits.CYCLE if is_cycle else ""
+
+
 def _is_working(reader: Reader, holder: str) -> bool:
     return not has_ended(reader.env, holder) and reader.actors.activity(holder) is Activity.WORKING
 
@@ -132,4 +147,4 @@ def _short_wait(files: str, reserve: str) -> str:
     """Tell an agent to wait within its turn. ``reserve``: a command that also claims the file, to name instead."""
     if reserve:
         return f"Do your other work first, or wait for the file and reserve it:  {reserve}"
-    return f"Do your other work first, or wait:  synapse-git check --wait 100s {files}"
+    return background_waits.short_advice(files)

@@ -1,0 +1,52 @@
+"""The routes of the commits that wait for other agents."""
+
+from __future__ import annotations
+
+import msgspec
+from starlette.requests import Request
+from starlette.responses import Response
+
+from synapse_git.base import repo_paths
+from synapse_git.base.repo_paths import WirePath
+from synapse_git.client.commit_requests import CommitRequest, JointResult
+from synapse_hub.api import requests, responses
+from synapse_hub.core.commands import Body
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.service import fields
+from synapse_hub.service.services import Services
+
+
+class EndBody(Body, frozen=True, kw_only=True):
+    """``results``: by agent, for those whose work ``agent`` has committed with its own."""
+
+    agent: str
+    root: WirePath
+    results: dict[str, JointResult] = msgspec.field(default_factory=dict)
+
+
+async def listing(services: Services, request: Request) -> Response:
+    """``GET /v2/commit_requests``: the requests in one worktree and its submodules."""
+    worktree = request.query_params.get("worktree", "")
+    found = [waiting for waiting in services.waiters.commits.all() if waiting.worktree == worktree]
+    return responses.document({"requests": msgspec.to_builtins(found)}, services.hub.state.seq, services.hub.now())
+
+
+async def put(services: Services, request: Request) -> Response:
+    """``POST /v2/commit_requests``: store or update a request. Answers with the ``joins`` that were granted."""
+    try:
+        asked = msgspec.json.decode(await requests.read_capped(request), type=CommitRequest)
+    except (ValueError, RecursionError) as error:
+        raise Rejected("INVALID_REQUEST", f"this is no commit request: {error}") from None
+    for name in (asked.agent, *asked.waits_for, *asked.joins):
+        fields.agent_name(name)
+    fields.label(asked.process, "process")
+    repo_paths.from_wire(asked.path)  # the views must be able to show it
+    stored = services.waiters.commits.put(asked)
+    return responses.document({"joins": stored.joins}, services.hub.state.seq, services.hub.now())
+
+
+async def end(services: Services, request: Request) -> Response:
+    """``POST /v2/commit_requests/end``: remove a request."""
+    body = await requests.read(request, EndBody)
+    services.waiters.commits.end(repo_paths.from_wire(body.root), body.agent, body.results)
+    return responses.document({}, services.hub.state.seq, services.hub.now())

@@ -1,0 +1,70 @@
+"""Tell an agent that another's commit waits for its own, and what has become of a commit that it had to put off."""
+
+from __future__ import annotations
+
+from synapse_git.agents import agent_names
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.client.commit_requests import CommitRequest
+from synapse_git.repo import refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.model.scene import Guard
+
+
+def tell(guard: Guard, agent: str, here: Checkout) -> None:
+    """Add what is due to this hook's answer. Raises: CheckoutError."""
+    requests = guard.services.waiters.commits.in_checkout(here.root)
+    if not requests:
+        return
+    work = Work.of(guard.work.checkout(here).recorder)
+    work.take_handed(guard.sessions.handed(agent))
+    own = requests.pop(agent, None)
+    if own and not own.process:
+        _tell_of_own(guard, work, own, here)
+    for request in requests.values():
+        is_open = request.phase != "refused" and not request.result and not request.is_called_off(guard.sessions.env)
+        is_awaited = any(agent_names.related(agent, name) for name in request.waits_for)
+        if not is_open or not is_awaited:
+            continue
+        text = _about_uncertain_lines(work, agent, request)
+        has_asked = own is not None and own.phase != "refused"
+        if not text and not has_asked and request.head == refs.head(here.git_dir):
+            text = (
+                f"{texts.said(request.agent)} has built on your work, and its commit waits for yours. "
+                "If your task includes a commit, use `synapse-git commit` when you are ready."
+            )
+        key = f"commit of {request.agent} waits at {request.head}"
+        if text and not guard.sessions.notices.has_told(agent, key):
+            guard.sessions.notices.say(agent, f"synapse-git: {text}", [key])
+
+
+def _tell_of_own(guard: Guard, work: Work, request: CommitRequest, here: Checkout) -> None:
+    """No command waits for this request, so the agent would not hear of it otherwise."""
+    if request.result:
+        guard.sessions.notices.add(request.agent, f"synapse-git: {request.result.report}")
+    elif request.head == refs.head(here.git_dir):
+        return
+    else:
+        guard.work.checkout(here).sync()
+        file = work.file(repo_paths.from_wire(request.path))
+        if file and any(map(by(*request.waits_for), file.owners)):
+            return
+        if any(any(map(by(request.agent), changed.owners)) for changed in work.files()):
+            whose = " and ".join(map(texts.said, request.waits_for))
+            path = repo_paths.show(repo_paths.from_wire(request.path))
+            text = f"The work of {whose} in {path} is no longer uncommitted, so your commit need not wait for it."
+            guard.sessions.notices.add(request.agent, f"synapse-git: {text}")
+    guard.services.waiters.commits.end(here.root, request.agent, {})
+
+
+def _about_uncertain_lines(work: Work, agent: str, request: CommitRequest) -> str:
+    """The agent's own commit would leave such lines out, and so not end the wait."""
+    path = repo_paths.from_wire(request.path)
+    for writer, paths in work.uncertain([agent]).items():
+        if path in paths and not writer.endswith(" or you"):
+            adopt = f"synapse-git adopt {texts.shell(writer)} -- {texts.shell_path(work.tree.full(path))}"
+            return (
+                f"The commit of {texts.said(request.agent)} waits for changes in {repo_paths.show(path)} "
+                f"that {texts.said(writer)} made. If you made them all, run this before you commit:  {adopt}"
+            )
+    return ""

@@ -1,0 +1,94 @@
+"""Keep the commits that wait for other agents, and let one agent of a circle commit for all.
+
+Nothing is stored: after a restart, each waiting command sends its request again.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from synapse_git.base import processes, repo_paths
+from synapse_git.base.bounded import trim
+from synapse_git.base.constants import MAX_WAITERS
+from synapse_git.client.commit_requests import CommitRequest, JointResult
+
+
+class WaitingCommits:
+    """At most one request for each agent in a checkout. Safe for several threads."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        # By root and agent.
+        self._requests: dict[tuple[str, str], CommitRequest] = {}
+
+    def all(self) -> list[CommitRequest]:
+        """List the requests. One whose command has died is gone at once, unless its result is still unread."""
+        with self._lock:
+            for key, request in list(self._requests.items()):
+                if not request.process or _is_running(request.process):
+                    continue
+                if request.result:
+                    self._requests[key] = replace(request, process="")
+                else:
+                    del self._requests[key]
+            return list(self._requests.values())
+
+    def in_checkout(self, root: str) -> dict[str, CommitRequest]:
+        """Select the requests in one checkout, by agent."""
+        return {request.agent: request for request in self.all() if repo_paths.from_wire(request.root) == root}
+
+    def put(self, request: CommitRequest) -> CommitRequest:
+        """Store a request and return it as stored. It loses its ``joins`` if it may not commit for those agents."""
+        root = repo_paths.from_wire(request.root)
+        with self._lock:
+            others = self.in_checkout(root)
+            earlier = others.pop(request.agent, None)
+            is_update = earlier is not None and earlier.terms.at == request.terms.at
+            request = replace(request, result=earlier.result if earlier and is_update else None)
+            if not _may_join(request, others):
+                request = replace(request, joins=())
+            self._requests[root, request.agent] = request
+            trim(self._requests, MAX_WAITERS)
+            return request
+
+    def end(self, root: str, agent: str, results: Mapping[str, JointResult]) -> None:
+        """Remove the request of ``agent``, and leave ``results`` for the agents whose work it has committed."""
+        with self._lock:
+            self._requests.pop((root, agent), None)
+            for partner, result in results.items():
+                if request := self._requests.get((root, partner)):
+                    self._requests[root, partner] = replace(request, result=result)
+
+    def note_commit(self, root: str, agent: str) -> None:
+        """``agent`` has committed. Until the waiters have looked again, it must not hear that they wait for it."""
+        with self._lock:
+            for name, request in self.in_checkout(root).items():
+                if request.is_waiting:
+                    others = tuple(holder for holder in request.waits_for if holder != agent)
+                    self._requests[root, name] = replace(request, waits_for=others)
+
+    def partners(self, root: str, agent: str) -> list[CommitRequest]:
+        """List the requests that ``agent`` is committing with its own, as far as they still stand."""
+        requests = self.in_checkout(root)
+        joins = requests[agent].joins if agent in requests else ()
+        return [requests[name] for name in joins if _is_joinable(requests.get(name))]
+
+
+def _may_join(request: CommitRequest, others: Mapping[str, CommitRequest]) -> bool:
+    members = {request.agent, *request.joins}
+    for other in others.values():
+        if other.joins and not members.isdisjoint((other.agent, *other.joins)):
+            return False
+    return request.is_waiting and all(_is_joinable(others.get(name)) for name in request.joins)
+
+
+def _is_joinable(request: CommitRequest | None) -> bool:
+    return request is not None and request.is_waiting and bool(request.terms.message)
+
+
+def _is_running(process: str) -> bool:
+    pid, _, start = process.partition(":")
+    return pid.isdecimal() and processes.is_running(int(pid), start)

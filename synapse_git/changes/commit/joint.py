@@ -1,0 +1,99 @@
+"""One commit for agents who have built on each other: whose request still holds, its message, and its options."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator, Mapping, Sequence
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.changes.commit.committing import Part
+from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.client.commit_requests import CommitRequest, Terms
+from synapse_git.history.lines import extensions, line_matching
+from synapse_git.history.storage.store import FileSet
+
+_TRAILER = re.compile(r"[\w-]+: \S.*")
+# The search for a file's first writer goes no further back.
+_MAX_ENTRIES = 200
+
+
+def sources(work: Work, agent: str) -> frozenset[str]:
+    """Name those who have given ``agent`` their changes. A handoff and `adopt` bring lines without any write."""
+    recorded = work.store.files(work.worktree, FileSet.NOT_IGNORED)
+    found: set[str] = set()
+    for file in work.files():
+        if file.path not in recorded or not any(map(by(agent), file.owners)):
+            continue
+        for writer in recorded[file.path].ownership.owners:
+            if writer.passed_to:
+                found.add(writer.name)
+            elif by(agent)(writer):
+                found.update(filter(None, (writer.inherited, *writer.adopted_from)))
+    return frozenset(found)
+
+
+def has_new_lines(work: Work, request: CommitRequest) -> bool:
+    """Has the agent written or received changes since it asked? Its message may not describe those."""
+    is_own = by(request.agent)
+    for stored in work.store.entries_naming(request.agent, request.terms.at, math.inf):
+        entry = stored.entry
+        is_edit = not (entry.moved or entry.late or entry.by_hooks)
+        if stored.worktree == work.worktree and is_edit and is_own(entry.writer) and work.file(stored.path):
+            return True
+    return not sources(work, request.agent) <= request.terms.sources
+
+
+def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[CommitRequest]) -> list[CommitRequest]:
+    """Sort by each agent's first write to a file that they share, in its present task if it has made one in that."""
+    entries = []
+    for file in work.files():
+        writers = [request for request in requests if any(map(by(request.agent), file.owners))]
+        if len(writers) > 1:
+            entries += [stored.entry for stored in work.store.latest_entries_of(work.worktree, file.path, _MAX_ENTRIES)]
+
+    def first_write(request: CommitRequest) -> float:
+        task = agent_tasks.of(env, request.agent.partition(agent_names.SUBAGENT)[0])
+        times = [entry.at for entry in entries if by(request.agent)(entry.writer)]
+        in_task = [at for at in times if task and at >= task.request_start]
+        return min(in_task) if in_task else max(times, default=request.terms.at)
+
+    return sorted(requests, key=first_write)
+
+
+def git_options(terms: Sequence[Terms]) -> list[str]:
+    """The options of `git commit` that satisfy all. The first message gives the subject."""
+    options = [f"--message={message([asked.message for asked in terms])}"]
+    if all("--no-verify" in asked.flags for asked in terms):
+        options.append("--no-verify")
+    for flag in ("--signoff", "--gpg-sign"):
+        if any(flag in asked.flags for asked in terms):
+            options.append(flag)
+    return options
+
+
+def message(messages: Sequence[str]) -> str:
+    """Put the messages below each other. Trailers move to the end, since Git reads only the last paragraph."""
+    texts, trailers = [], list[str]()
+    for whole in map(str.strip, messages):
+        text, _, last_paragraph = whole.replace("\r\n", "\n").rpartition("\n\n")
+        if text and all(map(_TRAILER.fullmatch, last_paragraph.splitlines())):
+            texts.append(text.rstrip())
+            trailers += last_paragraph.splitlines()
+        else:
+            texts.append(whole)
+    return "\n\n".join([*dict.fromkeys(texts), "\n".join(dict.fromkeys(trailers))]).rstrip()
+
+
+def replaced_lines(parts: Sequence[Part], agent: str) -> Iterator[tuple[str, bytes]]:
+    """Find the path and text of each line of ``agent`` that another writer has corrected or removed."""
+    is_own = by(agent)
+    for part in parts:
+        lines = part.file.owned.lines or ()
+        extended = extensions.extended(lines)
+        committed = {text.strip() for text in line_matching.split(part.blob.content or b"")}
+        for index, line in enumerate(lines):
+            is_replaced = any(map(is_own, line.added_by)) and not all(map(is_own, line.removed_by))
+            survives = index in extended or line.text.strip() in committed
+            if is_replaced and not survives and line_matching.is_significant(line.text):
+                yield part.file.path, line.text

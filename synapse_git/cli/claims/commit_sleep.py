@@ -1,0 +1,105 @@
+"""The `check --wait` that a refused `commit` prints. It keeps that request standing, and ends when a retry can pass."""
+
+from __future__ import annotations
+
+import gc
+import os
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from synapse_git.agents import background_waits
+from synapse_git.agents.background_waits import WaitEnd
+from synapse_git.base import repo_paths
+from synapse_git.base.errors import HubUnreachable, Refused
+from synapse_git.changes.commit import joint
+from synapse_git.changes.work.checkout_work import Work, by
+from synapse_git.cli.common import holder_waits, output, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.common.own_writer import take_handed
+from synapse_git.cli.review import commit_wait_advice
+from synapse_git.cli.review.commit_wait import BeingJoined, Blocked, CommitWait, Progress, Waiting
+from synapse_git.client import claiming, commit_requests
+from synapse_git.client.commit_requests import CommitRequest, JointResult
+from synapse_git.languages import parsers
+
+_POLL_S = 1.0
+
+
+def run(context: Context, paths: Sequence[str], wait_s: float) -> bool:
+    """Wait for the caller's paused commit, and print how to go on. False if the wait for ``paths`` is another one.
+
+    ``paths``: as claims spell them. Raises: Refused, if the time is over; CheckoutError, HubUnreachable.
+    """
+    request = _paused_request(context, paths)
+    if request is None:
+        return False
+    with work_access.open_work(context) as work, parsers.cached():
+        _see_as_commit_does(context, work, request)
+        if not request.result and (request.is_called_off(context.hub) or joint.has_new_lines(work, request)):
+            return False
+        wait = CommitWait(context, work, replace(request, phase="sleeping", process=claiming.process_id(os.getpid())))
+        progress = _sleep(context, wait, time.monotonic() + wait_s)
+        holder_waits.announce_waking(context, request.agent)
+        if isinstance(progress, Waiting):
+            wait.leave("paused")
+            raise commit_wait_advice.must_wait(context, wait, progress)
+        _answer(context, wait, progress)
+    return True
+
+
+def _paused_request(context: Context, paths: Sequence[str]) -> CommitRequest | None:
+    here = context.checkout
+    with suppress(Refused):  # a hub of an earlier release lacks the route
+        requests = commit_requests.in_checkout(
+            context.hub, here.tree(), repo_paths.to_wire(os.path.realpath(here.root))
+        )
+        request = requests.get(work_access.acting_agent(context))
+        if request and request.phase == "paused" and here.spell(repo_paths.from_wire(request.path)) in paths:
+            return request
+    return None
+
+
+def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) -> None:
+    names = [request.agent]
+    with_corrections = "--no-corrections" not in request.terms.flags
+    take_handed(context, work, names)
+    if with_corrections:
+        work.take_corrections(by(*names))
+    else:
+        work.leave_corrections(by(*names))
+    work.take_uncertain(names, map(repo_paths.from_wire, request.terms.pathspecs), with_doubtful=with_corrections)
+
+
+def _sleep(context: Context, wait: CommitWait, until: float) -> Progress:
+    gc.enable()  # unlike most commands, this one may plan for hours
+    failures = 0
+    while True:
+        background_waits.stop_if_taken_over(context.hub, wait.request.agent)
+        try:
+            progress = wait.poll()
+        except HubUnreachable:
+            failures += 1
+            if failures >= holder_waits.MAX_FAILED_POLLS:
+                raise
+        else:
+            failures = 0
+            has_time = isinstance(progress, Waiting) and time.monotonic() < until
+            if not has_time and not isinstance(progress, BeingJoined):
+                return progress
+        time.sleep(_POLL_S)
+
+
+def _answer(context: Context, wait: CommitWait, progress: Progress) -> None:
+    end = WaitEnd.COMMIT_BLOCKED if isinstance(progress, Blocked) else WaitEnd.COMMIT_READY
+    if isinstance(progress, JointResult):
+        end = WaitEnd.COMMITTED
+        if not context.json:  # otherwise the agent's next hook has the report
+            output.result(progress.report)
+            wait.end()
+    else:
+        wait.end()
+    verdict = {"verdict": "allow", "conflicts": [], "unclaimed": [], "wait_end": end.value, "fix": end.advice}
+    context.answer(verdict, f"Your wait is over. {end.advice}")

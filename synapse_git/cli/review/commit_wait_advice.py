@@ -1,0 +1,60 @@
+"""What an agent reads when its commit waits for other agents."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import Refused
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.cli.review import commit_refusal
+from synapse_git.cli.review.commit_call import ANY_MESSAGE, CommitCall
+from synapse_git.cli.review.commit_wait import CommitWait, Waiting
+
+
+def why_waiting(waiting: Waiting) -> str:
+    """Word the clause that says for whom the commit waits."""
+    whom = _listed(waiting.agents)
+    if waiting.is_circle:
+        return f"your work and that of {whom} can only go in as one commit, once each of you has asked for it"
+    return f"your work builds on that of {whom}, which goes in first"
+
+
+def must_wait(context: Context, wait: CommitWait, waiting: Waiting, adoption: str = "") -> Refused:
+    """Refuse, with the command that goes on waiting. ``adoption``: from `commit_refusal.adoption`."""
+    request = wait.request
+    command = commit_refusal.wait_advice(
+        context, repo_paths.from_wire(request.root), [repo_paths.from_wire(request.path)]
+    )
+    sentences = [
+        adoption,
+        commit_refusal.about_force(wait.plan),
+        f"You need not send a message: {why_waiting(waiting)}.",
+        command,
+    ]
+    detail = commit_refusal.reason(context, texts.said(request.agent), wait.plan)
+    return _refused(detail, " ".join(filter(None, sentences)))
+
+
+def needs_whole_work(wait: CommitWait, agents: Sequence[str], call: CommitCall) -> Refused:
+    """Refuse a commit that is in a circle, but lacks a message or leaves some of the agent's work out."""
+    flags = [flag for flag in call.flags if flag != "--no-corrections"]
+    whole = call._replace(paths=(), flags=flags, message=call.message or ANY_MESSAGE)
+    tie = wait.plan.ties[0]
+    detail = f"your work and that of {_listed(agents)} can only go in as one commit. {tie.place}: {tie.detail}"
+    return _refused(f"{detail}. Nothing was committed", f"Ask for a commit of all your work: {whole.line}")
+
+
+def outdated_request() -> Refused:
+    """Refuse a commit during whose wait its agent has gone on."""
+    detail = "you have got a new prompt or new changes while this commit waited. Nothing was committed"
+    return _refused(detail, "If the commit is still wanted, repeat it")
+
+
+def _listed(agents: Sequence[str]) -> str:
+    return " and ".join(map(texts.said, agents))
+
+
+def _refused(detail: str, fix: str) -> Refused:
+    return Refused(output.problem("", detail) | {"fix": fix})

@@ -1,0 +1,188 @@
+"""Commits that build on a working agent's lines wait for it, and circles go in together."""
+
+import json
+import signal
+
+import pytest
+
+from synapse_git.changes.commit import joint
+from synapse_git.client.hook_protocol import ATTENDED
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.background import BackgroundCommand, printed_wait
+from tests.simulated_agent.routes import OwnProcess
+
+WAKE_UP = "<task-notification>completed</task-notification>"
+
+
+def working(box, attended="1"):
+    agent = SimulatedAgent.started(box, route=OwnProcess, env={ATTENDED: attended})
+    agent.event("UserPromptSubmit", prompt="change the shop")
+    return agent
+
+
+@pytest.fixture
+def chain(box, repo):
+    """The second agent calls a new function of the first."""
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    first, second = working(box), working(box)
+    first.write("tax.py", "def rate():\n    return 7\n")
+    second.write("price.py", "from tax import rate\n\n\ndef gross():\n    return rate()\n")
+    return first, second
+
+
+@pytest.fixture
+def circle(chain):
+    first, second = chain
+    second.edit("tax.py", "def rate", "ROUNDING = 2\n\n\ndef rate")
+    first.write("bill.py", "from price import gross\n\nTOTAL = gross()\n")
+    return chain
+
+
+def asks(agent, options):
+    return BackgroundCommand(agent, f"synapse-git commit {options}", SYNAPSE_TEST_COMMIT_WAIT_S="60").until_waiting()
+
+
+def refused(agent, options="-m mine"):
+    outcome = agent.run(f"synapse-git commit {options}", check=False)
+    assert outcome.status == 1, outcome.text
+    return outcome.text
+
+
+def sleeps(agent, refusal):
+    wait = BackgroundCommand(agent, printed_wait(refusal))
+    agent.event("Stop")
+    return wait.until_waiting()
+
+
+def subjects(box):
+    return box.done("git", "log", "--reverse", "--format=%s").splitlines()[1:]
+
+
+def test_the_later_commit_follows_by_itself_and_holds_no_lock(box, chain):
+    first, second = chain
+    waiting = asks(second, "-m second")
+    assert "its commit waits for yours" in first.heard_by_next_call()
+    assert "waits" not in first.heard_by_next_call()
+    box.done("git", "add", "src/a.py")
+    refusal = first.edit("price.py", "return rate()", "return 0", check=False).refusal
+    assert "Commit your work first" in refusal and not printed_wait(refusal)
+
+    first.run("synapse-git commit -m first")
+
+    assert waiting.output().endswith("exit 0\n")
+    assert subjects(box) == ["first", "second"]
+
+
+def test_the_printed_wait_ends_with_the_earlier_commit_although_a_third_agent_works_there(box, chain):
+    first, second = chain
+    working(box).edit("tax.py", "def rate", "LIMIT = 9\n\n\ndef rate")
+    refusal = refused(second)
+    assert "other files" not in refusal
+    wait = sleeps(second, refusal)
+
+    first.run("synapse-git commit -m first")
+
+    assert "repeat the whole line" in wait.output()
+    assert "is waiting, and will go on" in first.edit("price.py", "from tax import rate\n", "", check=False).refusal
+    second.run("synapse-git commit -m second")
+
+
+def test_an_agent_that_nothing_wakes_gets_a_short_wait_and_hears_of_the_commit(box, chain):
+    first, _ = chain
+    third = working(box, attended="0")
+    third.write("report.py", "from tax import rate\n\nprint(rate())\n")
+    wait = printed_wait(refused(third))
+    timed_out = third.run(wait.replace("100s", "0.1s"), check=False)
+    assert timed_out.status == 1 and printed_wait(timed_out.text) == wait
+
+    first.run("synapse-git commit -m first")
+
+    assert "your commit need not wait" in third.heard_by_next_call()
+
+
+def test_the_wait_ends_when_the_earlier_agent_becomes_idle(box, chain):
+    first, second = chain
+    waiting = asks(second, "-m second")
+    first.event("Stop")
+    assert "asks the user" in waiting.output()
+    assert not printed_wait(waiting.output()) and not subjects(box)
+
+
+def test_an_agent_that_sleeps_for_a_file_is_woken_for_its_holders_commit(chain):
+    first, second = chain
+    wait = sleeps(first, first.edit("price.py", "return rate()", "return 0", check=False).refusal)
+    asks(second, "-m second")
+    assert "synapse-git commit -m" in wait.output()
+
+
+def test_a_circle_goes_in_with_both_messages_and_runs_hooks_unless_all_skip_them(box, repo, circle):
+    first, second = circle
+    box.write(".git/hooks/commit-msg", '#!/bin/sh\necho "Checked: yes" >>"$1"\n').chmod(0o755)
+    second.run("synapse-git claim price.py -t price")
+    assert "commit of all your work" in refused(second, "-m part -- price.py")
+    waiting = asks(second, "-q --json -m second")
+
+    assert second.name in first.run("echo first | synapse-git commit -n -F -").text
+
+    document, _ = json.JSONDecoder().raw_decode(waiting.output()[waiting.output().index("{") :])
+    assert document["commit"] == box.done("git", "rev-parse", "HEAD").strip()
+    assert box.done("git", "log", "-1", "--format=%B").split() == ["first", "second", "Checked:", "yes"]
+    assert not box.done("git", "status", "--porcelain")
+
+
+@pytest.mark.parametrize("end", ["kill", "prompt", "new lines", "no wait"])
+def test_a_request_that_has_ended_is_not_committed(box, circle, end):
+    first, second = circle
+    if end == "no wait":
+        refused(first)
+    else:
+        waiting = asks(first, "-m first")
+    if end == "kill":
+        waiting.kill(signal.SIGKILL)
+    elif end == "prompt":
+        first.event("UserPromptSubmit", prompt="do not commit that")
+    elif end == "new lines":
+        first.write("draft.py", "HALF = 1\n")
+
+    assert printed_wait(refused(second))
+    assert not subjects(box)
+
+
+def test_a_sleepers_request_outlasts_the_hub_and_it_sees_its_replaced_line(box, circle):
+    first, second = circle
+    wait = sleeps(first, refused(first, "-m first"))
+    second.edit("tax.py", "return 7", "return 19")
+    box.stop_hub()
+    wait.until_waiting()
+
+    second.run("synapse-git commit -m second")
+
+    assert "tax.py: return 7" in wait.output() and "Your work is committed" in wait.output()
+    first.event("UserPromptSubmit", prompt=WAKE_UP)
+    first.run("synapse-git alone -- true && synapse-git commit --if-tested -m first")
+    assert subjects(box) == ["first"]
+
+
+def test_a_joint_commit_is_what_each_agent_has_tested(box, circle):
+    first, second = circle
+    first.run("synapse-git alone -- true")
+    waiting = asks(first, "--if-tested -m first")
+    second.write("later.py", "LATER = 1\n")
+    wait = sleeps(second, refused(second, "-m second"))
+    assert "later.py" in waiting.output() and not subjects(box)
+
+    first.run("synapse-git alone -- true && synapse-git commit --if-tested -m first")
+
+    assert "Your work is committed" in wait.output()
+
+
+def test_a_writer_without_the_files_claim_hears_that_its_lines_were_committed(box, circle):
+    _, second = circle
+    box.done("git", "add", "tax.py")
+    box.done("git", "commit", "-qm", "tax")
+    assert "has committed tax.py" in second.heard_by_next_call()
+
+
+def test_the_trailers_of_a_joint_message_stand_last_and_once():
+    messages = ["feat: tax\n\nWhy.\n\nCo-authored-by: A <a@b>\n", "fix: price\n\nRefs: 7\nCo-authored-by: A <a@b>"]
+    assert joint.message(messages) == "feat: tax\n\nWhy.\n\nfix: price\n\nCo-authored-by: A <a@b>\nRefs: 7"
