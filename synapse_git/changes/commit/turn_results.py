@@ -15,7 +15,7 @@ from synapse_git.changes.turns.file_versions import Write
 from synapse_git.changes.work import pending_renames
 from synapse_git.changes.work.checkout_work import Blob, FileWork, Work, by
 from synapse_git.changes.work.separation import Selection
-from synapse_git.history.lines import import_owners, line_matching, line_owners
+from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writer
@@ -66,7 +66,7 @@ def of(work: TurnWork, file: FileWork) -> TurnResult | None:
 
 
 def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:
-    """The earlier texts of the lines that have only got a new name, or a further import. That is no rewrite."""
+    """The earlier texts of the lines that have only got a new name, an import, or another agent's extension."""
     replayed = file.owned.lines or ()
     texts = {replayed[index].text for index in import_owners.built_on(replayed)}
     # A replay sees one file at a time, so only the recorded owners know all renames.
@@ -74,6 +74,7 @@ def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:
     if (recorded := plain.file(file.path)) and (lines := recorded.owned.lines):
         separated = pending_renames.left_out(lines, by(work.agent), plain.other_files)
         texts.update(line.text for line in set(separated).difference(lines))
+        texts.update(lines[index].text for index in extensions.committable(lines))
     return texts
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from synapse_git.history.lines import line_owners
-from synapse_git.history.lines.line_matching import indentation
+from synapse_git.history.lines.line_matching import indentation, opens_list
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.line_touch_ups import TouchUp
@@ -38,7 +38,11 @@ def _makes_room(lines: Sequence[Line], index: int, touch_up: TouchUp) -> bool:
     end = index + len(touch_up.after)
     neighbours = [*lines[max(index - 1, 0) : index], *lines[end : end + 1]]
     is_list = any(text.rstrip().endswith(b",") for text in touch_up.after)
-    return is_list and any(overlap(line.added_by, touch_up.by) for line in neighbours)
+    return is_list and any(overlap(line.added_by, touch_up.by) for line in neighbours if _is_item(line.text))
+
+
+def _is_item(text: bytes) -> bool:
+    return not opens_list(text) and not text.lstrip().startswith((b")", b"]"))
 
 
 def _follows_a_block(lines: Sequence[Line], index: int, touch_up: TouchUp) -> bool:
@@ -57,4 +61,5 @@ def _changed_outer_lines(lines: Sequence[Line], index: int, depth: int) -> Itera
         if line.text.strip() and len(indentation(line.text)) < depth:
             if not line_owners.is_changed(line):
                 return
-            yield line
+            if not opens_list(line.text):  # a new call around a line corrects it
+                yield line

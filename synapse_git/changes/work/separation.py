@@ -198,7 +198,7 @@ def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:
     while at < len(block):
         line, touch_up = block[at], block[at].touch_up
         if touch_up is None or touch_up.committed or strip(touch_up.by) or line.removed_by:
-            result.append(line)
+            result.append(_as_it_returns(line, strip))
             at += 1
             continue
         group = block[at : at + len(touch_up.after)]
@@ -213,6 +213,16 @@ def _touch_ups_apart(block: Sequence[Line], strip: Strip) -> list[Line]:
         result += [Line(new.text, touch_up.by) for new in group]
         at += len(group)
     return result
+
+
+def _as_it_returns(line: Line, strip: Strip) -> Line:
+    """A replaced line comes back without the touch-ups that go, as when it was first renamed and then extended."""
+    touch_up = line.touch_up
+    if not touch_up or not line.removed_by or line.is_crossing or touch_up.committed:
+        return line
+    if strip(line.removed_by) or strip(touch_up.by) or touch_up.after != (line.text,) or len(touch_up.before) > 1:
+        return line
+    return _as_it_returns(line._replace(text=touch_up.before[0], touch_up=touch_up.earlier[0]), strip)
 
 
 def _mended(lines: list[Line], whole: bytes) -> list[Line]:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
 
 # These are compiled at their first use, since most commands compare no words.
 _STRING = rb"""(?<!\w)[bBfFrRuU]{0,2}(?:"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
@@ -24,13 +23,13 @@ _CLOSERS = (b")", b"]", b"}")
 _SEPARATORS = (b",", b";")
 
 
-@dataclass(eq=False)
 class Token:
     """A word, a string, a sign, or a pair of brackets with the ``items`` in it. ``row``: the index of its line."""
 
-    text: bytes
-    row: int
-    items: list[list[Token]] = field(default_factory=list)
+    def __init__(self, text: bytes, row: int) -> None:
+        self.text = text
+        self.row = row
+        self.items: list[Item] = [[]] if text in _OPENERS else []
 
     @property
     def is_word(self) -> bool:
@@ -80,7 +79,7 @@ def without_strings(text: bytes) -> bytes:
 
 class _Reader:
     def __init__(self) -> None:
-        self.root = Token(b"", 0, [[]])
+        self.root = Token(b"{", 0)
         # Each open bracket, with the token that gets its items. One that is only layout has the outer token.
         self._open = [(b"{", self.root)]
 
@@ -107,7 +106,6 @@ class _Reader:
     def _add(self, token: Token) -> None:
         self._parent.items[-1].append(token)
         if token.text in _OPENERS:
-            token.items.append([])
             self._open.append((token.text, token))
 
     def _end_item(self) -> None:

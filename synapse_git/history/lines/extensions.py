@@ -45,14 +45,6 @@ def extended_by(lines: Sequence[Marked], hunk: range, indexes: Iterable[int], ne
     return found
 
 
-def later_writers(lines: Sequence[Marked], indexes: Iterable[int]) -> dict[int, Writers]:
-    """For each of these removed lines, find its removers, and all who have replaced their lines there in turn."""
-    found: dict[int, Writers] = {}
-    for region, group in _groups(lines, indexes):
-        found |= dict.fromkeys(group, _heirs(lines, region, lines[group[0]].removed_by))
-    return found
-
-
 # The indexes of the lines that a change has replaced, and of those that it has written.
 _Sides = tuple[list[int], list[int]]
 
@@ -67,14 +59,14 @@ def _find(lines: Sequence[Marked], change_of: Callable[[Sequence[Marked], range,
             continue
         heirs = _heirs(lines, region, removers)
         old = [index for index in region if overlap(lines[index].removed_by, removers)]
-        new = []
-        for index in region:
-            line = lines[index]
-            # The first writer is an heir too if it has written again. Its lines above have replaced none of these.
-            is_earlier = index < old[0] and overlap(line.added_by, adders)
-            if overlap(line.added_by, heirs) and not line.removed_by and not is_earlier:
-                new.append(line.text)
-        found |= _judge(lines, change_of(lines, region, adders), set(group), old, tuple(new))
+        new = [index for index in region if overlap(lines[index].added_by, heirs) and not lines[index].removed_by]
+        change = change_of(lines, region, adders)
+        found |= _judge(lines, change, set(group), old, _texts(lines, new))
+        if not found.issuperset(group):
+            # The heirs' lines above may be older, and open the very call that these lines were written in.
+            old_below = [index for index in old if index >= group[0]]
+            new_below = [index for index in new if index > group[0]]
+            found |= _judge(lines, change, set(group), old_below, _texts(lines, new_below))
     return found
 
 

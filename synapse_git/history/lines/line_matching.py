@@ -78,6 +78,11 @@ def indentation(line: bytes) -> bytes:
     return line[: len(line) - len(line.lstrip(b" \t"))]
 
 
+def opens_list(line: bytes) -> bool:
+    """Does the line end with the bracket of a call or a list, whose items follow?"""
+    return line.rstrip().endswith((b"(", b"["))
+
+
 def unwrapped(text: bytes) -> bytes:
     """The same, also without what a formatter adds when it wraps a line."""
     return fingerprint(text).translate(None, _WRAPPING)

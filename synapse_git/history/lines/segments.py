@@ -15,6 +15,7 @@ from synapse_git.history.lines import (
     line_matching,
     line_order,
     line_touch_ups,
+    whole_statements,
 )
 from synapse_git.history.lines.line_matching import fingerprint, is_significant, unwrapped, without_end
 from synapse_git.history.lines.line_touch_ups import IsRename, TouchUp
@@ -323,7 +324,7 @@ class Segment:
             if old_end < len(self.old):
                 result.append(_revived(self.old[old_end]))
             at_old, at_new = old_end + 1, new_end + 1
-        return result
+        return whole_statements.kept_together(result) if self.new_touch_ups or self._edited else result
 
     def _added(self, index: int) -> Line:
         corrects = self._corrections.added.get(index, NOBODY)
@@ -337,6 +338,7 @@ class Segment:
         built_on = index in self._edited and any(owner.candidates != writer.candidates for owner in line.added_by)
         if line.added_by and not built_on:
             return None
+        line = _before_layout_by(line, writer)
         return line._replace(removed_by=FRESH, corrects=self._corrections.removed.get(index, line.corrects))
 
     def _still_removed(self, index: int, writer: Writer) -> Line:
@@ -369,6 +371,16 @@ def _is_new_block(lines: Sequence[Line], removed: Sequence[Line], new: Sequence[
     if gone and defined and gone.isdisjoint(defined):
         return True
     return boilerplate.is_all_in_common(texts, new, unchanged_texts(lines))
+
+
+def _before_layout_by(line: Line, writer: Writer) -> Line:
+    """To indent another's line and then replace it is one replacement of the text that the other wrote."""
+    touch_up = line.touch_up
+    if not touch_up or touch_up.committed or not line_order.overlap(touch_up.by, frozenset({writer})):
+        return line
+    if touch_up.after != (line.text,) or len(touch_up.before) > 1 or touch_up.swaps():
+        return line
+    return _before_layout_by(line._replace(text=touch_up.before[0], touch_up=touch_up.earlier[0]), writer)
 
 
 def _revived(line: Line) -> Line:

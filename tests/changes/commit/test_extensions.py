@@ -60,6 +60,8 @@ CORRECTIONS = [
     ("f(a, debug=True)", "f(a)", "f(a, debug=True, c=1)"),
     ("f(a, x=1)", "f(a, x=2)", "f(a, x=1, c=2)"),
     ("f(a=False)", "f(a=1, b=False)", "f(a=1, b=True)"),
+    ("", "name,", "escape(\n    name, 1\n),"),
+    ("", "f(a, b)", "escape(\n    f(a, b, c)\n)"),
     ("f(a)", "# f(a)", "f(a, b)"),
     ("", "This call is safe.", "This call is not safe."),
     ("", "x = 1  # key: hunter2", "x = 1, 2"),
@@ -138,6 +140,36 @@ def test_the_first_writer_keeps_its_text_and_the_rest_is_the_later_writers(box, 
     if not commits:
         assert not repo.undo("ana").left
     assert repo.status() == []
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        pytest.param(["if c:\n    f(a, a)\n", "if c:\n    f(a, a, c)\n"], id="indented, then extended"),
+        pytest.param(["f(z, z)\n", "f(z, z, c)\n"], id="renamed, then extended"),
+        pytest.param(["if c:\n    f(\n        a, a\n    )\n"], id="indented and wrapped"),
+    ],
+)
+def test_an_undo_takes_the_later_writers_touch_ups_along(box, steps):
+    repo = Recorded(box, {"m.py": "f(a)\n"})
+    repo.write("ana", "m.py", "f(a, a)\n")
+    for text in steps:
+        repo.write("ben", "m.py", text)
+    repo.write("cy", "m.py", steps[-1] + "\n\nlast = 1\n")
+    assert not repo.undo("ben").left
+    assert repo.read("m.py") == "f(a, a)\n\n\nlast = 1\n"
+
+
+def test_a_writer_extends_anothers_line_within_its_own_call():
+    lines, _ = written("f(a)", "f(\n    a, b\n)", "f(\n    a, b, c\n)")
+    assert not harmed(lines, ANA, "f(\n    a, b, c, d\n)")
+
+
+def test_a_line_is_not_committed_without_the_call_that_another_has_put_around_it(box):
+    repo = Recorded(box, {"m.py": "a = 1\n"})
+    repo.write("ana", "m.py", "a = 1\nshow(a)\n")
+    repo.write("ben", "m.py", "a = 1\nescape(\n    show(a)\n)\n")
+    assert plan(repo, "ana").others == {BEN}
 
 
 def test_the_first_writer_is_not_undone_from_under_an_extension(box):
