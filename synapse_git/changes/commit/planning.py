@@ -170,7 +170,8 @@ def _cut(work: Work, file: FileWork, chosen: Chosen, part: Part | None) -> Cut |
         content = separation.join(selection.texts)
         return Cut(paths, selection, content, lambda _: False)
     content = part.blob.content or b""
-    return Cut(paths, selection, content, lambda owners: any(map(chosen, owners)))
+    is_earlier = part.own is not None and part.own.is_earlier
+    return Cut(paths, selection, content, lambda owners: any(map(chosen, owners)), is_earlier)
 
 
 def _of_whole_file(part: Part, chosen: Chosen) -> Iterator[Tie]:
