@@ -48,8 +48,9 @@ class CommitCall(NamedTuple):
         return self._replace(amended="")
 
     def without_message(self) -> CommitCall:
-        """For a new commit of other changes, which the caller's message does not describe."""
-        return self._replace(message=ANY_MESSAGE, amended="")
+        """For a new commit of other changes, which the caller's message does not describe, nor its tests cover."""
+        flags = [flag for flag in self.flags if flag != "--if-tested"]
+        return self._replace(message=ANY_MESSAGE, flags=flags, amended="")
 
 
 def message_options(messages: Sequence[str], file: str | None, directory: str) -> Sequence[str]:

@@ -6,7 +6,7 @@ Ignored files stay between runs, so that builds are incremental. Tests that do n
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 import msgspec
@@ -18,6 +18,14 @@ from synapse_git.isolation.alone import planned_tree
 from synapse_git.isolation.alone.planned_tree import PlannedTree
 from synapse_git.isolation.environment.foreign_output import PROSE
 from synapse_git.isolation.files import mirror
+
+# These rebuild what is out of date before they run it, and write nothing if all is current.
+_BUILDING_PROGRAMS = frozenset({"cargo", "go", "gradle", "gradlew", "mvn", "mvnw", "mix", "swift", "bazel"})
+
+
+def is_rebuilt_by(words: Sequence[str]) -> bool:
+    """Does this command keep its build output up to date by itself?"""
+    return os.path.basename(words[0]) in _BUILDING_PROGRAMS
 
 
 def record_sources(state_folder: str, tree: WorkingTree, sources: PlannedTree) -> None:

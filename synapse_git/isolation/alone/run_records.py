@@ -47,8 +47,11 @@ def latest(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str], ca
 
     A third party's `alone --of` does not count: it may have run anything.
     """
+    folders = places.existing(env, tree.common_dir, tree.root, writers)
+    if caller in writers and len(writers) > 1:  # its plain `alone` includes those that it builds on
+        folders += places.existing(env, tree.common_dir, tree.root, [caller])
     paths = []
-    for folder in places.existing(env, tree.common_dir, tree.root, writers):
+    for folder in folders:
         paths += [_file(folder, name) for name in {caller, *writers}]
     path = max(filter(os.path.lexists, paths), key=files.written_at, default=None)
     if path is None:

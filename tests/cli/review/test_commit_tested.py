@@ -97,6 +97,14 @@ def test_a_lock_file_that_the_tests_update_must_go_in_with_its_manifest(project)
     assert "locked" in project.git("show", "HEAD:Cargo.lock")
 
 
+def test_the_advice_for_lines_that_were_left_out_does_not_demand_a_test_of_them(project):
+    project.write(("ana", "ben"), "unsure.txt", "1\n")
+    alone(project)
+    advice = project.box.synapse(*COMMIT).err.partition("name the files: ")[2].partition("    ")[0]
+    project.box.done("sh", "-c", advice)
+    assert not project.status()
+
+
 def test_alone_needs_no_write_access_to_the_repository(project):
     project.box.done("chmod", "-R", "a-w", ".git")
     ended = alone(project)

@@ -19,6 +19,9 @@ def test_an_old_build_is_named_until_it_is_rebuilt(project):
     project.edit("ana", "src/shop.py", "one", "two")
     for _ in range(2):
         assert "note: build in the private copy is from an earlier run" in told(project, "true")
+    cargo = project.box.write("cargo", "#!/bin/sh\n", cwd=project.root.parent)
+    cargo.chmod(0o755)
+    assert not project.box.synapse("alone", "--of", "ana", "--", str(cargo), "test").err
     assert not told(project, build)
 
 
