@@ -12,7 +12,7 @@ from contextlib import suppress
 from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.files import mirror
-from synapse_git.repo import git, git_config, refs
+from synapse_git.repo import filter_state, git, git_config, refs
 from synapse_git.repo.settings import SETUP_EXCLUDE
 
 _SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase|precomposeunicode|excludesfile)$)"
@@ -38,6 +38,7 @@ def write(original: WorkingTree, root: str, head: str) -> None:
     os.mkdir(f"{git_dir}/refs")
     for path, text in contents.items():
         mirror.put_file(mirror.make_parents(git_dir, path), os.fsencode(text), 0o644)
+    filter_state.share(original.git_dir, git_dir)
     for path in _SHARED_FILES:
         with suppress(FileNotFoundError):
             mirror.copy_file(f"{common_dir}/{path}", mirror.make_parents(git_dir, path))
@@ -54,17 +55,4 @@ def _configuration(original: WorkingTree) -> str:
     settings[SETUP_EXCLUDE.key] = "*"
     if (object_format := index.object_format(original)) != "sha1":
         settings |= {"core.repositoryformatversion": "1", "extensions.objectformat": object_format}
-    lines = []
-    for key, value in settings.items():
-        section, _, rest = key.partition(".")
-        subsection, _, name = rest.rpartition(".")
-        lines += [
-            f"[{section} {_quoted(subsection)}]" if subsection else f"[{section}]",
-            f"\t{name} = {_quoted(value)}",
-        ]
-    return "".join(f"{line}\n" for line in lines)
-
-
-def _quoted(text: str) -> str:
-    escaped = text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
-    return f'"{escaped}"'
+    return git_config.file_text(settings.items())

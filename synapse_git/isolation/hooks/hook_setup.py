@@ -16,7 +16,7 @@ from synapse_git.base import layout, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.isolation.files import mirror
 from synapse_git.isolation.files.relocation import Relocation
-from synapse_git.repo import filter_state, git_config, hook_forwarding, project_hooks
+from synapse_git.repo import git_config, hook_forwarding, project_hooks
 from synapse_git.repo.checkout import Checkout
 
 # These describe the original's files, or lead to the guard.
@@ -49,7 +49,6 @@ def install(here: Checkout, root: str, env: Mapping[str, str]) -> str:
     if copied != original:
         _copy_over(original, mirror.make_parents(root, os.path.relpath(copied, root)), relocation)
     _add_settings(here, root, relocation)
-    filter_state.share(here.git_dir, f"{root}/.git")
 
     hook = relocation.path(f"{hook_forwarding.hooks_directory(here.root, env)}/pre-commit")
     scripts = [project_hooks.in_directory(folder).get("pre-commit") for folder in (original, copied)]

@@ -28,10 +28,11 @@ def test_each_agent_commits_only_what_it_has_staged(box, repo, one):
     box.done("git", "rm", "--cached", "yours.ini")
     one.run("echo secret >>local.ini; git rm -r --cached local.ini cache; git update-index --chmod=+x run.sh")
 
-    two.run(f"mkdir dist && echo built >dist/app.js && git add -f dist && {COMMIT}")
+    tested = f"synapse-git alone -- test -e dist/app.js && {COMMIT} --if-tested"
+    two.run(f"mkdir dist && echo built >dist/app.js && git add -f dist && {tested}")
     assert committed(box) == ["A\tdist/app.js"]
 
-    one.run(COMMIT)
+    one.run(tested)
     assert committed(box) == ["D\tcache/a", "D\tlocal.ini", "M\trun.sh"]
     assert box.done("git", "status", "--porcelain") == "D  yours.ini\n"
     assert "secret" in (repo / "local.ini").read_text()

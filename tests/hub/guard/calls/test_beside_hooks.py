@@ -56,3 +56,13 @@ def test_a_failed_push_is_told_once_whose_drafts_its_hook_has_seen(box, repo, ag
 
     script(repo / ".git/hooks/pre-push", "true")
     assert "pre-push" not in pusher.run("git commit -q --allow-empty -m more && git push up HEAD").told
+
+
+def test_alone_waits_until_a_hook_has_put_the_work_back(box, repo, agents):
+    box.env["TMPDIR"] = str(box.home)
+    hook = "git diff >.git/aside; git checkout -q -- .; echo hidden; sleep 2; git apply .git/aside"
+    script(repo / ".git/hooks/pre-commit", hook)
+    words = ["git", "commit", "--allow-empty", "-qm", "x"]
+    with subprocess.Popen(words, cwd=repo, env=box.env, stderr=subprocess.PIPE) as git:
+        assert git.stderr.readline() == b"hidden\n"
+        assert "first draft" in agents[0].run("synapse-git alone -- cat long.txt").result.out
