@@ -184,3 +184,11 @@ def test_manifests_and_both_names_of_a_renamed_file_travel(box, agents):
     giver.write("later.txt")
     taker.run("synapse-git commit -m library")
     assert box.done("git", "status", "--porcelain").strip() == "?? later.txt"
+
+
+def test_a_change_of_a_manifest_is_handed_over_although_it_has_no_claim(box, agents):
+    giver, taker = agents
+    giver.write("requirements.txt", "clock\n")
+    assert giver.run(f"synapse-git handoff {taker.name}").ok
+    taker.run("synapse-git commit -m clock")
+    assert committed(box, "requirements.txt") == "clock\n"

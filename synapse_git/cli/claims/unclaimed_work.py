@@ -1,0 +1,49 @@
+"""Let an agent hand over work for which it has no claim. Edits and installs claim no manifest or lock file."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from synapse_git.base import repo_paths
+from synapse_git.base.constants import MINIMUM_TTL_SECONDS
+from synapse_git.base.errors import SynapseError
+from synapse_git.changes.work.checkout_work import by
+from synapse_git.cli.common import own_claims, work_access
+from synapse_git.cli.common.context import Context
+from synapse_git.client import claiming
+
+
+@contextmanager
+def claimed(context: Context) -> Iterator[None]:
+    """If the agent has changes but no claim, give it a brief automatic one. All its lines pass with such a claim.
+
+    Raises: SynapseError.
+    """
+    paths = _unclaimed_paths(context)
+    if not paths:
+        yield
+        return
+    here = context.checkout
+    task_id = claiming.RESERVATION + os.urandom(4).hex()
+    task = {"agent": context.agent, "namespace": here.namespace(), "task_id": task_id}
+    scope = {"worktree": here.tree(), "paths": [repo_paths.to_wire(here.spell(path)) for path in paths]}
+    context.command("/v2/claim", {**task, **scope, "ttl_s": MINIMUM_TTL_SECONDS})
+    try:
+        yield
+    except BaseException:
+        with suppress(SynapseError):
+            context.command("/v2/release", task)
+        raise
+
+
+def _unclaimed_paths(context: Context) -> list[str]:
+    if not context.checkout_if_any or context.env.get("SYNAPSE_TASK"):
+        return []
+    agent = work_access.acting_agent(context)
+    if not agent or own_claims.claims_here(context) or own_claims.names_here(context):
+        return []
+    with work_access.open_work(context) as work:
+        work.take_handed(work_access.viewpoint(context))
+        return [file.path for file in work.files() if any(map(by(agent), file.owners))]
