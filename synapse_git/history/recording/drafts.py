@@ -17,6 +17,7 @@ from synapse_git.history.recording.checkout import lfs_edits
 from synapse_git.history.recording.checkout.reading import Reader, Reading
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.history.recording.deleted_originals import Renames
+from synapse_git.history.recording.losses import lock_rewrites
 from synapse_git.history.recording.name_swaps import RenamedNames
 from synapse_git.history.storage import file_owners, selection
 from synapse_git.history.storage.blobs import Blobs, blob_id
@@ -185,6 +186,11 @@ def _step(
     if cause.kind is CallKind.ONLY_GIT and writer.how == "probably" and not writer.is_doubtful:
         # Git edits no line, so one that it brings must not inherit the owner of a similar one.
         writer = replace(writer, how="git")
+    if writer.is_probable and lock_rewrites.edits_manifest(one.path, cause):
+        writer = replace(writer, by_script=True)
+    if is_shared and lock_rewrites.is_rewrite(one, owned, old, new, cause):
+        # As after an edit, the replaced lines stay on record as their writers'.
+        return file_owners.next_write(owned, old, new, writer, exact=True, judge_swap=judge_swap)._replace(undone=[])
     step = file_owners.next_write(owned, old, new, writer, exact=cause.exact, judge_swap=judge_swap, committed=moved)
     if cause.exact and is_shared:
         step = step._replace(undone=[*step.undone, *_dropped_conflict_sides(owned, old, new, cause)])
