@@ -18,6 +18,24 @@ _LIST_PATH = re.compile(
     r"(^|/)(go\.(mod|sum)|MANIFEST\.in|\.env\.[^/]+)$|(requirements|constraints).*\.(in|pip)$",
     re.IGNORECASE,
 )
+# Code of these extensions shares its names with that of others.
+_UNPARSED_FAMILIES = {
+    **dict.fromkeys((".c", ".h", ".cc", ".cpp", ".cxx", ".hh", ".hpp", ".m", ".mm"), "C"),
+    **dict.fromkeys((".kt", ".kts", ".scala", ".groovy"), "Java"),
+    **dict.fromkeys((".cs", ".cshtml", ".razor", ".fs", ".vb"), "C#"),
+    **dict.fromkeys((".rb", ".erb", ".rake"), "Ruby"),
+    **dict.fromkeys((".sh", ".bash", ".zsh"), "Shell"),
+}
+# Such files have many words in common, and seldom define a name for each other.
+_SETTINGS_AND_MARKUP = ("", ".yml", ".yaml", ".ini", ".cfg", ".conf", ".xml", ".html", ".snap", ".po")
+
+
+def unparsed_family(path: str) -> str:
+    """For code without a parser, name the group of files that can use each other's names. '' if there is none."""
+    extension = posixpath.splitext(path)[1].lower()
+    if extension in _SETTINGS_AND_MARKUP or not is_code(path, b""):
+        return ""
+    return _UNPARSED_FAMILIES.get(extension, extension)
 
 
 def reads_as_prose(path: str, content: bytes) -> bool:

@@ -7,7 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.changes.dividing import git_merge, layout, move_ties, moved_blocks, names, touching
+from synapse_git.base import package_managers
+from synapse_git.changes.dividing import (
+    default_exports,
+    git_merge,
+    layout,
+    lock_ties,
+    move_ties,
+    moved_blocks,
+    names,
+    package_ties,
+    touching,
+)
 from synapse_git.changes.dividing.cuts import Cut, Tie
 from synapse_git.changes.dividing.earlier_versions import EarlierVersions
 from synapse_git.changes.work import separation
@@ -27,6 +38,9 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Tie]:
         if cut.is_divided and not cut.is_earlier:
             ties += _in_one_file(work, cut)
     ties += names.ties(work.tree, cuts)
+    ties += default_exports.ties(work.tree, cuts)
+    ties += package_ties.ties(cuts)
+    ties += lock_ties.to_manifests(work, cuts)
     ties = move_ties.added_to(ties, cuts)
     return sorted(dict.fromkeys(ties), key=lambda tie: (tie.path, tie.line, tie.detail))
 
@@ -34,20 +48,29 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Tie]:
 def _in_one_file(work: Work, cut: Cut) -> list[Tie]:
     kept, left_out = cut.sides(range(len(cut.lines)))
     versions = EarlierVersions(work, cut)
+    if package_managers.is_lock_file(cut.path) and (ties := lock_ties.between_installs(cut, versions)):
+        # `--force` overrides these ties, but never a syntax error.
+        return [*ties, *_by_syntax(cut)]
     git_agrees = git_merge.agrees(work.tree, cut)
     # Changes that Git merges cleanly do not touch.
     if not git_agrees and (ties := _by_units(cut, versions)):
         return ties
     if (ties := [*moved_blocks.ties(cut)]) and not versions.include_result:
         return ties
-    if breaks_syntax(cut):
-        detail = f"the result would not be valid {parsers.language(cut.path)}"
-        return [Tie(cut.path, _first_shared_line(cut), "syntax", kept, left_out, detail)]
+    if ties := _by_syntax(cut):
+        return ties
     if git_agrees is False and not versions.include_result:
         return [Tie(cut.path, 0, "unverified", kept, left_out, "Git's three-way merge divides it differently")]
     if git_agrees is None and cut.lacks_parser and not versions.include_result:
         return _without_parser(cut, versions)
     return []
+
+
+def _by_syntax(cut: Cut) -> list[Tie]:
+    if not breaks_syntax(cut):
+        return []
+    detail = f"the result would not be valid {parsers.language(cut.path)}"
+    return [Tie(cut.path, _first_shared_line(cut), "syntax", *cut.sides(range(len(cut.lines))), detail)]
 
 
 def _by_units(cut: Cut, versions: EarlierVersions) -> list[Tie]:

@@ -53,6 +53,10 @@ class EarlierVersions:
             return kept, left_out
         return frozenset(builders), frozenset(authors)
 
+    def last_write(self, writers: Writers) -> float:
+        """When one of ``writers`` last changed the file, in Unix seconds. 0 if that is not on record."""
+        return max((time for writer in writers for time in self._write_times(writer)), default=0.0)
+
     def _finished_before(self, first: Writer, second: Writer) -> bool:
         first_times, second_times = self._write_times(first), self._write_times(second)
         return bool(first_times and second_times) and max(first_times) < min(second_times)

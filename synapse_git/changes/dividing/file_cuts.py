@@ -3,28 +3,46 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from functools import lru_cache
 
+from synapse_git.base import package_managers
 from synapse_git.changes.dividing.cuts import Paths, Tie
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.recording.checkout.reading import has_content
-from synapse_git.languages import parsers
+from synapse_git.languages import file_kinds, parsers
+from synapse_git.languages.packages import declared, imported
+
+_INSTALLS = "manifests and lock files"
 
 
 def relevant(files: Sequence[FileWork], asked: Collection[str]) -> Iterator[FileWork]:
-    """Those of ``files`` that were asked for, and the others that may share a name or a move with them.
+    """Those of ``files`` that were asked for, and the others that may share a name, a package or a move with them.
 
     A renamed file that is compared with its old version is there only once, under its new name.
     """
-    families = {parsers.family(path) for path in asked} - {""}
+    groups = set[str]().union(*map(_groups, asked))
     writers = NOBODY.union(*(file.owners for file in files if file.path in asked))
     wanted = []
     for file in files:
-        if file.path in asked or parsers.family(file.path) in families or file.owners & writers:
+        if file.path in asked or file.owners & writers or groups & _groups(file.path):
             wanted.append(file)
     old_names = {file.origin.file.path for file in wanted if file.origin}
     return (file for file in wanted if file.path not in old_names)
+
+
+@lru_cache(4096)
+def _groups(path: str) -> frozenset[str]:
+    """Name the groups of files that this one may need, or that may need it."""
+    if package_managers.is_lock_file(path):
+        return frozenset({_INSTALLS})
+    groups = {imported.ecosystem(path), declared.ecosystem(path)}
+    if package_managers.is_manifest(path):
+        groups.add(_INSTALLS)
+    if not parsers.language(path):
+        groups.add(file_kinds.unparsed_family(path))
+    return frozenset(groups - {""})
 
 
 def lines_of(work: Work, file: FileWork) -> Sequence[Line] | None:

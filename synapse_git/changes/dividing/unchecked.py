@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.changes.dividing import names
 from synapse_git.changes.dividing.cuts import Cut, Version
 from synapse_git.languages import parsers
@@ -18,6 +18,7 @@ def paths(cuts: Sequence[Cut]) -> list[str]:
     A file needs the check if it is divided, or if a word that one file loses is in the kept changes of another.
     """
     code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
+    code = [cut for cut in code if not package_managers.is_lock_file(cut.path)]
     linked = _linked(code, [cut.whole for cut in code], [cut.base for cut in code])
     linked |= _linked(code, [cut.base for cut in code], [cut.whole for cut in code])
     found = []

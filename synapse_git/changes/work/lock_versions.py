@@ -15,9 +15,10 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.work.other_files import OtherFile, OtherFiles
 from synapse_git.changes.work.separation import Selection
 from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writer, Writers
-from synapse_git.history.storage.records import Entry, EntryKind, FileState
+from synapse_git.history.storage.records import Copy, Entry, EntryKind, FileState
 from synapse_git.history.storage.store import Store
 
 _MAX_ENTRIES = 100
@@ -40,15 +41,17 @@ class LockVersions(NamedTuple):
         if not own or not others:
             return None
         entries = self._entries(path)
-        later = list(takewhile(lambda entry: not chosen(entry.writer), entries))
-        if not later or not self._are_installs(path, later, others):
+        later = list(takewhile(lambda entry: _are_among([entry.writer], others), entries))
+        if not later or any(chosen(entry.writer) for entry in later) or not self._are_installs(path, later, others):
             return None
         head = [line.text for line in lines if not line.added_by]
-        earlier = takewhile(lambda entry: chosen(entry.writer) and not entry.rebased, entries[len(later) :])
-        if not any(self._starts_at_head(entry, state, head) for entry in earlier):
-            return None
+        earlier = self._since_head(entries[len(later) :], state, head)
         left = self._before(later[-1], state)
-        if left is None or self._has_lost_a_declaration(path, chosen, since=entries[len(later)].at):
+        if not earlier or left is None or self._has_lost_a_declaration(path, chosen, since=earlier[0].at):
+            return None
+        strangers = {entry.writer for entry in earlier if not chosen(entry.writer)}
+        # A writer that has no lines any more has handed them over, perhaps to one of the others.
+        if strangers and (overlap(frozenset(strangers), others) or _has_others_lines(left, lines, chosen)):
             return None
         replayed = _written([Line(text) for text in head], own, left)
         replayed = _written(replayed, others, line_owners.current(lines))
@@ -57,7 +60,7 @@ class LockVersions(NamedTuple):
     def _are_installs(self, path: str, later: Sequence[Entry], others: Writers) -> bool:
         """Are these entries all that ``others`` did, and none of them a correction by hand, as of a secret?"""
         writers = {entry.writer for entry in later}
-        if not _are_among(writers, others) or not _are_among(others, writers):
+        if not _are_among(others, writers):
             return False  # lines have changed hands, or were undone
         if any(entry.kind is not EntryKind.EDIT or entry.rebased or entry.lost for entry in later):
             return False
@@ -66,35 +69,47 @@ class LockVersions(NamedTuple):
         return _are_among((writer for writer in writers if not writer.is_guess), declarers)
 
     def _has_lost_a_declaration(self, path: str, chosen: Chosen, since: float) -> bool:
-        """Has somebody taken the writers' lines out of a manifest? Then their version does not fit it any more."""
-        changed = self._manifests(path)
-        for file in changed:
-            if any(line.is_only_deleted and any(map(chosen, line.added_by)) for line in file.lines()):
+        """Has somebody changed the writers' lines in a manifest? Then their version does not fit it any more."""
+        changed = {file.path: file.lines() for file in self._manifests(path)}
+        for manifest in {*changed, *package_managers.manifests_beside(path)}:
+            own = [line for line in changed.get(manifest, ()) if any(map(chosen, line.added_by))]
+            later = [entry for entry in self._entries(manifest) if entry.at > since and not chosen(entry.writer)]
+            if any(line.is_only_deleted for line in own) or any(self._alters(entry, own, chosen) for entry in later):
                 return True
-        for manifest in {*(file.path for file in changed), *package_managers.manifests_beside(path)}:
-            for entry in self._entries(manifest):
-                victims = NOBODY.union(*(hunk.owners for hunk in entry.lost))
-                if entry.at > since and any(map(chosen, victims)):
-                    return True
         return False
+
+    def _alters(self, entry: Entry, own: Sequence[Line], chosen: Chosen) -> bool:
+        """Has this change of a manifest removed a line of the chosen writers, or given one of ``own`` its text?"""
+        if any(chosen(owner) for hunk in entry.lost for owner in hunk.owners):
+            return True
+        if entry.before is None or not any(map(chosen, entry.owners)):
+            return False
+        before, after = _words(self._content(entry.before)), _words(self._content(entry.after))
+        return any(_words(line.text) in after and _words(line.text) not in before for line in own)
 
     def _manifests(self, path: str) -> list[OtherFile]:
         return [file for file in self.other_files() if package_managers.is_manifest_of(file.path, path)]
 
-    def _starts_at_head(self, entry: Entry, state: FileState, head: list[bytes]) -> bool:
-        if entry.is_from_head:
-            return entry.at_head == state.base
-        return self._before(entry, state) == head
+    def _since_head(self, entries: Sequence[Entry], state: FileState, head: list[bytes]) -> Sequence[Entry]:
+        """Cut ``entries`` off where the file was as HEAD has it now. Empty if it never was."""
+        for count, entry in enumerate(entries, 1):
+            if entry.is_from_head:
+                return entries[:count] if entry.at_head == state.base else ()
+            if self._before(entry, state) == head:
+                return entries[:count]
+        return ()
 
     def _before(self, entry: Entry, state: FileState) -> list[bytes] | None:
         """Read the lines that the file had before ``entry``, as Git would store them."""
-        copy = entry.before
-        if copy is None or not copy.blob or copy.outdated or copy.size > HISTORY_MAX_FILE_BYTES:
-            return None
-        content = self.store.blobs.get(copy.blob)
+        content = self._content(entry.before) if entry.before else b""
         if not content:
             return None
         return line_matching.split(content.replace(b"\r\n", b"\n") if state.stored else content)
+
+    def _content(self, copy: Copy) -> bytes:
+        if not copy.blob or copy.outdated or copy.size > HISTORY_MAX_FILE_BYTES:
+            return b""
+        return self.store.blobs.get(copy.blob) or b""
 
     def _entries(self, path: str) -> list[Entry]:
         """List the file's changes, newest first."""
@@ -103,6 +118,16 @@ class LockVersions(NamedTuple):
 
 def _are_among(writers: Iterable[Writer], others: Collection[Writer]) -> bool:
     return all(any(map(writer.overlaps, others)) for writer in writers)
+
+
+def _has_others_lines(version: Sequence[bytes], lines: Sequence[Line], chosen: Chosen) -> bool:
+    expected = {_words(line.text) for line in lines if not line.added_by or any(map(chosen, line.added_by))}
+    return not expected.issuperset(map(_words, version))
+
+
+def _words(text: bytes) -> bytes:
+    """Remove what an installer may change around a declaration or an entry."""
+    return text.translate(None, b" \t\r\n,'\"")
 
 
 def _written(lines: Sequence[Line], writers: Writers, texts: Sequence[bytes]) -> list[Line]:

@@ -101,7 +101,7 @@ FREE = {
     "sections.toml": "[a]|x = 1|A+|A+[b]|A+y = 1|B+|B+[c]|B+z = 1",
     "entries.md": "## Next||A+- one (see|A+  below|B+- two|- old",
     "fenced.md": "```sh|one|A+# Then:|A+two|B+three|```",
-    "requirements.in": "a|A+b|B+c",
+    "requirements.in": "one|A+two|B+three",
     ".gitignore": "*.o|A+*.a|B+*.so",
     ".env.example": "A=1|A+B=1|B+C=1",
     "prices.csv": "a,1|A+b,2|B+c,3",

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 
 import msgspec
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.dividing import file_cuts, names
+from synapse_git.changes.dividing import file_cuts, names, needed_files
 from synapse_git.changes.dividing.cuts import DOUBTS, Cut, Paths, Tie
 from synapse_git.changes.dividing.divide import divide
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, Version
@@ -60,10 +61,19 @@ class Ties:
         """List each dependent change, with the writers or turns that made it."""
         by_path = {cut.path: cut for cut in cuts}
         conflicts = []
-        for tie in divide(self._work, cuts):
+        ties = divide(self._work, cuts)
+        tied = {tie.path for tie in ties}
+        ties += [tie for tie in needed_files.ties(self._work, cuts, self._removed_files) if tie.path not in tied]
+        for tie in ties:
             if tie.reason not in DOUBTS or not self._choice.request.ignores_names:
                 conflicts.append(self._conflict(tie, by_path[tie.path]))
         return conflicts
+
+    @cached_property
+    def _removed_files(self) -> list[FileWork]:
+        """The uncommitted new files that the undo deletes."""
+        deleted = {path for path, step in self._draft.steps.items() if step.deletes}
+        return [file for file in self._work.files() if file.path in deleted and not file.base] if deleted else []
 
     def _is_rewind(self) -> bool:
         """Does the whole checkout go back to a state that it has really had? Then nothing can have been built on."""
@@ -93,7 +103,10 @@ class Ties:
 
     def _bystanders_by_owners(self) -> Iterator[Cut]:
         strip = self._choice.strip
-        for file in file_cuts.relevant(self._work.files(), self._involved):
+        files = self._work.files()
+        staying = (file for file in files if file.path not in self._involved)
+        users = needed_files.possible_users(staying, self._removed_files)
+        for file in file_cuts.relevant(files, {*self._involved, *users}):
             lines = None if file.path in self._involved else file_cuts.lines_of(self._work, file)
             if lines is None:
                 continue

@@ -1,0 +1,1 @@
+"""What manifests declare, what lock files record, and which packages the code imports."""
