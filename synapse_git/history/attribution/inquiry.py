@@ -128,9 +128,12 @@ class Inquiry:
 
     def _is_bystander(self, suspect: Suspect) -> bool:
         """Does the step merely run meanwhile, beside another agent's step that explains the change better?"""
-        if suspect.standing > Evidence.ANYTHING or self._changed.clean:
+        is_follow_up = self._calls[suspect.agent, suspect.call].follow_up
+        if (suspect.standing > Evidence.ANYTHING and not is_follow_up) or self._changed.clean:
             return False
         rivals = [other for other in self._suspects if other.agent != suspect.agent and self._is_at_work(other)]
+        if is_follow_up:  # most users have no hook that formats after an edit
+            return any(_is_editing_script(rival) and self._is_meant_to_write(rival) for rival in rivals)
         return any(self._explains_better(rival, suspect) for rival in rivals)
 
     def _is_at_work(self, suspect: Suspect) -> bool:

@@ -183,6 +183,15 @@ def test_a_writer_without_the_files_claim_hears_that_its_lines_were_committed(bo
     assert "has committed tax.py" in second.heard_by_next_call()
 
 
+def test_a_script_right_after_a_neighbours_edit_keeps_its_line(box, claude):
+    editor, scripter = claude("editor"), claude("scripter")
+    script = box.write("edit.py", "open('src/a.py', 'a').write('LIMIT = 9\\n')\n", cwd=box.home)
+    editor.edit("src/a.py", "a = 1", "a = 2")
+    scripter.run(f"python3 - <<'PY'\nexec(open('{script}').read())\nPY")
+    editor.run("true")
+    assert "+LIMIT = 9" in box.done("synapse-git", "diff", scripter.name)
+
+
 def test_the_trailers_of_a_joint_message_stand_last_and_once():
     messages = ["feat: tax\n\nWhy.\n\nCo-authored-by: A <a@b>\n", "fix: price\n\nRefs: 7\nCo-authored-by: A <a@b>"]
     assert joint.message(messages) == "feat: tax\n\nWhy.\n\nfix: price\n\nCo-authored-by: A <a@b>\nRefs: 7"
