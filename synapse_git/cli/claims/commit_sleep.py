@@ -5,15 +5,13 @@ from __future__ import annotations
 import gc
 import os
 import time
-from collections.abc import Sequence
-from contextlib import suppress
 
 from msgspec.structs import replace
 
 from synapse_git.agents import background_waits
 from synapse_git.agents.background_waits import WaitEnd
 from synapse_git.base import repo_paths
-from synapse_git.base.errors import HubUnreachable, Refused
+from synapse_git.base.errors import HubUnreachable
 from synapse_git.changes.commit import joint
 from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.cli.common import holder_waits, output, work_access
@@ -21,21 +19,18 @@ from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import take_handed
 from synapse_git.cli.review import commit_wait_advice
 from synapse_git.cli.review.commit_wait import BeingJoined, Blocked, CommitWait, Progress, Waiting
-from synapse_git.client import claiming, commit_requests
+from synapse_git.client import claiming
 from synapse_git.client.commit_requests import CommitRequest, JointResult
 from synapse_git.languages import parsers
 
 _POLL_S = 1.0
 
 
-def run(context: Context, paths: Sequence[str], wait_s: float) -> bool:
-    """Wait for the caller's paused commit, and print how to go on. False if the wait for ``paths`` is another one.
+def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
+    """Wait for the caller's paused commit, and print how to go on. False if the request has ended meanwhile.
 
-    ``paths``: as claims spell them. Raises: Refused, if the time is over; CheckoutError, HubUnreachable.
+    Raises: Refused, if the time is over; CheckoutError, HubUnreachable.
     """
-    request = _paused_request(context, paths)
-    if request is None:
-        return False
     with work_access.open_work(context) as work, parsers.cached():
         _see_as_commit_does(context, work, request)
         if not request.result and (request.is_called_off(context.hub) or joint.has_new_lines(work, request)):
@@ -48,18 +43,6 @@ def run(context: Context, paths: Sequence[str], wait_s: float) -> bool:
             raise commit_wait_advice.must_wait(context, wait, progress)
         _answer(context, wait, progress)
     return True
-
-
-def _paused_request(context: Context, paths: Sequence[str]) -> CommitRequest | None:
-    here = context.checkout
-    with suppress(Refused):  # a hub of an earlier release lacks the route
-        requests = commit_requests.in_checkout(
-            context.hub, here.tree(), repo_paths.to_wire(os.path.realpath(here.root))
-        )
-        request = requests.get(work_access.acting_agent(context))
-        if request and request.phase == "paused" and here.spell(repo_paths.from_wire(request.path)) in paths:
-            return request
-    return None
 
 
 def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) -> None:
