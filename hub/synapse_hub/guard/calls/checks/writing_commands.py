@@ -1,0 +1,66 @@
+"""Tell whether a shell command is in the middle of writing a file, so that another agent's write should wait.
+
+``sed -i`` or a script reads a file and then replaces it, which loses what was written in between. No hook reports
+those moments, and the same line may run tests for minutes. So a command holds a file only briefly.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterable
+
+from synapse_git.history.attribution.file_writers import EDIT, Call
+from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
+from synapse_hub.guard.calls.intent import call_steps, script_text
+from synapse_hub.guard.shell.files import programs
+from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.watch import other_processes
+
+# A command that shows no process after this long waits for permission, was declined, or is over.
+_START_S = 0.5
+_MAX_HOLD_S = 5.0
+# A write is complete once the file has not changed for this long.
+_QUIET_S = 0.1
+_MAX_SCRIPT_CHARACTERS = 100_000
+
+
+def likely_files(commands: Iterable[Command]) -> list[str]:
+    """List the existing files that inline scripts and formatters name and may write, as absolute paths."""
+    files: list[str] = []
+    for command in commands:
+        names = programs.formatted_files(command)
+        script = call_steps.inline_script(command, "\n".join(command.input))[:_MAX_SCRIPT_CHARACTERS]
+        if script and script_text.can_write(script):
+            writing = script_text.without_reads(script_text.code_of(script))
+            names += script_text.named_files(writing, script_text.possible_paths(writing), command.directory)
+        files += (joined(command.directory, name) for name in names)
+    return [file for file in files if os.path.isabs(file) and os.path.isfile(file)]
+
+
+def holds(call: Call, path: str, agent_pid: int) -> bool:
+    """May the open ``call`` be about to write the absolute ``path``? ``agent_pid``: 0 if that is unknown."""
+    age_s = time.time() - call.began
+    if call.ended or call.will_fail or age_s > _MAX_HOLD_S:
+        return False
+    writes = sum(_writes(step, path) for step in call.steps or ())
+    if writes == 0 or (writes == 1 and _was_written(path, since=call.began)):
+        return False
+    if age_s < _START_S:
+        return True
+    return call.reason != EDIT and bool(agent_pid and other_processes.descendants(agent_pid, call.began))
+
+
+def _writes(step: WritingStep, path: str) -> bool:
+    if os.fsencode(path) in step.targets:
+        return True
+    only_reads = step.kind is Kind.SCRIPT and not step.text
+    return step.reach is Reach.NAMED and not only_reads and step.has_mention(path, by_its_end=False)
+
+
+def _was_written(path: str, since: float) -> bool:
+    try:
+        changed_at = os.stat(path).st_ctime
+    except OSError:
+        return False
+    return since < changed_at < time.time() - _QUIET_S
