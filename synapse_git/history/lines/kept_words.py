@@ -107,7 +107,7 @@ class _Authorship:
 
 def _is_chance(tokens: Sequence[Token], equal: slice) -> bool:
     """One equal token in the middle of a change says nothing about where it came from."""
-    return equal.stop - equal.start == 1 and equal.start > 0 and equal.stop < len(tokens)
+    return len(tokens[equal]) == 1 and equal.start in range(1, len(tokens) - 1)
 
 
 class _Matcher:

@@ -63,7 +63,7 @@ def test_an_edit_may_cut_the_holders_line_once_it_is_copied_and_the_line_stays_t
     block = "line(1)\nsend(body)\nline(3)\n"
     assert "SCOPE_CONFLICT" in two.edit(FILE, block, "import part\n", check=False).refusal
     two.write("src/part.py", block)
-    assert "SCOPE_CONFLICT" in two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
+    assert "SCOPE_CONFLICT" in two.edit(FILE, "(body)", "(escape(body))", check=False).refusal
     assert "SCOPE_CONFLICT" in two.write(FILE, COMMITTED, check=False).refusal
 
     assert "took away" not in two.edit(FILE, block, "import part\n").told
@@ -141,14 +141,14 @@ def test_a_rename_is_told_once_and_a_rewrite_waits_until_the_holder_is_idle(box,
     two.edit(FILE, "line(9)\n", "by two\n")
     assert "touched up" not in one.run("true").told
 
-    denied = two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
+    denied = two.edit(FILE, "(body)", "(escape(body))", check=False).refusal
     assert "SCOPE_CONFLICT" in denied and "claude-1 is working" in denied and "None of this call ran" in denied
     one.event("Stop")
     assert "claude-1 is idle" in two.run(f"synapse-git check --wait 1h {FILE}", check=False).result.text
     for removal in (two.edit(FILE, "post(body)\n", "", check=False), two.write(FILE, "all new\n", check=False)):
         assert "claude-1 is idle" in removal.refusal and "synapse-git send" not in removal.refusal
 
-    assert "committed together" in two.edit(FILE, "(body)", "(body, retries=3)").told
+    assert "committed together" in two.edit(FILE, "(body)", "(escape(body))").told
     assert f"claude-2 changed {FILE}" in box.done("synapse-git", "log")
     together = two.run("synapse-git commit -m two", check=False).result.err.rpartition(": ")[2]
     assert two.run(together).ok
@@ -185,3 +185,13 @@ def test_a_fixer_writes_over_new_lines_and_recover_gives_each_back_to_its_owner(
         hunks = box.synapse("diff", agent.name).out.partition("@@")[2]
         assert hunks == patch.partition("@@")[2].replace("var", "const")
     assert "synapse-git recover" not in two.heard_by_next_call()
+
+
+def test_a_working_agents_line_may_be_extended_and_it_hears_of_a_later_correction(box, repo, pair):
+    one, two = pair
+    assert "add arguments or items" in two.edit(FILE, "(body)", "(not body)", check=False).refusal
+    assert "rewrote" not in two.edit(FILE, "(body)", "(body, retries=3)").told
+    assert "rewritten" not in one.run("true").told
+    told = SimulatedAgent(box, repo, "s3").run(f"perl -pi -e 's/body/not body/' {FILE}").told
+    assert "rewrote uncommitted lines of claude-1" in told and "lines of claude-2" not in told
+    assert "claude-3 has rewritten" in one.run("true").told
