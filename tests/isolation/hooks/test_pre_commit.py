@@ -75,6 +75,17 @@ def test_a_hook_that_needs_build_output_runs_again_in_the_checkout(repo):
     assert repo.status() == [" M a"]
 
 
+def test_a_line_that_a_hook_in_the_checkout_puts_back_elsewhere_returns_to_its_place(repo):
+    repo.box.write("dist/app.js")
+    repo.edit("bob", "a", "by bob\n", "line 5\n")
+    repo.edit("bob", "a", "line 10\n", "line 10\nadded by bob\n")
+    before = repo.read("a")
+    add_header = "(echo header; git show :a) >a; git add a"
+    hook(repo, f"test -e dist || exit; git diff -U0 >.git/aside; {add_header}; git apply --unidiff-zero .git/aside")
+    repo.synapse(*COMMIT)
+    assert repo.read("a") == "header\n" + before
+
+
 def test_an_uncommitted_hook_behind_an_ignored_stub_is_not_skipped(repo):
     repo.box.write(".husky/_/h")
     script(repo.root / ".husky/_/pre-commit", 'test ! -f "${0%/_/*}/pre-commit" || sh "${0%/_/*}/pre-commit"')
