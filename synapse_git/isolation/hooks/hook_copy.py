@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import NamedTuple
 
@@ -94,6 +94,10 @@ class HookCopy:
             _, mode, _, object_id, _ = facts.decode("ascii").split()
             entries[repo_paths.from_bytes(path)] = TreeEntry(int(mode, 8), object_id) if int(mode, 8) else None
         return entries
+
+    def stage(self, paths: Iterable[str]) -> None:
+        """Stage these files in the copy, as a user would after a hook has fixed them."""
+        self._git("update-index", "--add", "--remove", "--", *map(index.argument, paths))
 
     def stage_in_commit(self, entries: Mapping[str, TreeEntry | None]) -> None:
         """Put entries of the copy's index into that of the commit, with their objects."""

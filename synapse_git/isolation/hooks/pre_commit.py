@@ -19,6 +19,7 @@ from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.launch import Launch
 from synapse_git.isolation.files.progress import Progress
 from synapse_git.isolation.hooks import hook_copy, write_back
+from synapse_git.isolation.hooks.hook_copy import HookCopy
 from synapse_git.repo import git, project_hooks
 from synapse_git.repo.checkout import Checkout
 
@@ -39,28 +40,41 @@ def run(
         try:
             with progress as show:
                 copy = stack.enter_context(hook_copy.prepared(here, commit, show))
-            status = _execute(copy.command, _variables_from_git(commit))
-            staged = copy.staged_entries()
-            fixes = copy.fixes(staged)
         except (CheckoutError, OSError) as error:
             say(f"the pre-commit hook runs in the checkout, since a private copy does not work: {error}")
             return None
-        committed = {part.file.path for part in commit.parts}
-        # A hook that fails for lack of build output may still write a report, which is no fix.
-        if status and committed.isdisjoint(fix.path for fix in fixes):
-            fixes = []
-        merged = write_back.apply(commit.work.tree, fixes)
-        written = [fix.path for fix in merged if fix.is_written]
-        if status and not written:
-            say("the pre-commit hook has failed in a private copy. It may need build output, so it runs again here")
-            return None
-        if incomplete := [fix.path for fix in merged if not fix.is_complete]:
-            say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
-        if status:
+        try:
+            result = _run_in(copy, commit, say)
+        except OSError as error:
+            detail = f"the private copy for the pre-commit hook cannot be used: {error}"
+            raise CheckoutError(f"{detail}. Nothing was committed. Try again") from error
+    return result and result._replace(later_hooks_stash=_do_later_hooks_stash(here))
+
+
+def _run_in(
+    copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *, may_repeat: bool = True
+) -> HookResult | None:
+    status = _execute(copy.command, _variables_from_git(commit))
+    staged = copy.staged_entries()
+    fixes = copy.fixes(staged)
+    # A hook that fails for lack of build output may still write a report, which is no fix.
+    fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
+    if status and not (fixed_parts and may_repeat):
+        say("the pre-commit hook has failed in a private copy. It may need build output, so it runs again here")
+        return None
+    merged = write_back.apply(commit, fixes, staged)
+    if status:
+        if written := [fix.path for fix in merged if fix.is_written]:
             return HookResult(status, written)
-        copy.stage_in_commit(staged)
-        # The hook's own files may have had others' lines in the copy, so the usual checks stay on for those.
-        return HookResult(0, sorted(staged.keys() - copy.unstaged), _do_later_hooks_stash(here))
+        # The checkout cannot take these fixes, so each repeat of the command would fail in the same way.
+        say("the pre-commit hook runs again, with its fixes staged")
+        copy.stage(fixed_parts - copy.unstaged)
+        return _run_in(copy, commit, say, may_repeat=False)
+    if incomplete := [fix.path for fix in merged if not fix.is_complete]:
+        say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
+    copy.stage_in_commit(staged)
+    # The hook's own files may have had others' lines in the copy, so the usual checks stay on for those.
+    return HookResult(0, sorted(staged.keys() - copy.unstaged))
 
 
 def _do_later_hooks_stash(here: Checkout) -> bool:

@@ -4,17 +4,24 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.commit.committing import Part, StagedCommit
 from synapse_git.changes.plumbing import fix_merge
+from synapse_git.changes.turns.chosen_turns import TurnWork
+from synapse_git.history.lines.writers import Writer
+from synapse_git.history.recording.by_git import hook_fixes
+from synapse_git.history.recording.by_git.hook_fixes import AnnouncedFix
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import replacing
+from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import NewFile, Replacer
 from synapse_git.isolation.hooks import hook_copy
 from synapse_git.isolation.hooks.hook_copy import Fix
+from synapse_git.repo.git_objects import TreeEntry
 
 _ATTEMPTS = 3
 
@@ -27,17 +34,40 @@ class MergedFix(NamedTuple):
     is_complete: bool
 
 
-def apply(tree: WorkingTree, fixes: Sequence[Fix]) -> list[MergedFix]:
-    """Merge each fix into its file, which is replaced in one step. Raises: CheckoutError."""
+class _Credit(NamedTuple):
+    """``writers``: whose fix it is. ``staged``: the id of the version that the hook has staged, if any."""
+
+    writers: tuple[Writer, ...]
+    staged: str
+
+
+def apply(commit: StagedCommit, fixes: Sequence[Fix], staged: Mapping[str, TreeEntry | None]) -> list[MergedFix]:
+    """Merge each fix into its file, which is replaced in one step. ``staged``: by the hook. Raises: CheckoutError."""
+    tree = commit.work.tree
+    writers = {part.file.path: _committed_writers(commit, [part]) for part in commit.parts}
+    all_writers = _committed_writers(commit, commit.parts)
+    hook_fixes.forget(tree.git_dir)
+    merged = []
     with Replacer(tree.git_dir) as replacer:
-        return [_apply_with_retries(replacer, tree, fix) for fix in fixes]
+        for fix in fixes:
+            entry = staged.get(fix.path)
+            credit = _Credit(writers.get(fix.path, all_writers), entry.id if entry else "")
+            merged.append(_apply_with_retries(replacer, tree, fix, credit))
+    return merged
 
 
-def _apply_with_retries(replacer: Replacer, tree: WorkingTree, fix: Fix) -> MergedFix:
+def _committed_writers(commit: StagedCommit, parts: Sequence[Part]) -> tuple[Writer, ...]:
+    if isinstance(commit.work, TurnWork):  # there, the owners stand for turns
+        return ()
+    owners = {owner for part in parts for owner in part.file.owners if commit.chosen(owner)}
+    return tuple(sorted(owners, key=lambda owner: (owner.is_uncertain, owner.name)))
+
+
+def _apply_with_retries(replacer: Replacer, tree: WorkingTree, fix: Fix, credit: _Credit) -> MergedFix:
     attempt = 1
     while True:
         try:
-            return _apply(replacer, tree, fix)
+            return _apply(replacer, tree, fix, credit)
         except OSError as error:
             # A retry would hide the message about a save that was kept under another name.
             may_retry = isinstance(error, replacing.Changed) and not isinstance(error, replacing.Rescued)
@@ -49,13 +79,17 @@ def _apply_with_retries(replacer: Replacer, tree: WorkingTree, fix: Fix) -> Merg
         attempt += 1
 
 
-def _apply(replacer: Replacer, tree: WorkingTree, fix: Fix) -> MergedFix:
+def _apply(replacer: Replacer, tree: WorkingTree, fix: Fix, credit: _Credit) -> MergedFix:
     if tree.is_beyond_link(fix.path):
         return MergedFix(fix.path, is_written=False, is_complete=False)
     full = tree.full(fix.path)
     standing = replacing.snapshot(full)
     current = hook_copy.read(full)
     merged, is_complete = _merged(fix, current)
+    new_blob = blob_id(merged.content) if merged else ""
+    unmerged = "" if is_complete else credit.staged
+    announced = AnnouncedFix(repo_paths.to_bytes(fix.path), credit.writers, standing.blob, new_blob, unmerged)
+    hook_fixes.announce(tree.git_dir, announced)
     if merged == current:
         return MergedFix(fix.path, is_written=False, is_complete=is_complete)
     if merged and stat.S_ISREG(merged.mode) and stat.S_ISREG(standing.mode):

@@ -49,6 +49,20 @@ def test_a_hook_that_fixes_and_fails_leaves_its_fix_in_the_checkout(repo):
     assert repo.git("show", "HEAD:a") == numbered()
     assert repo.read("a") == FIXED.replace("line 5", "by bob")
     assert (repo.root / "a").stat().st_mode & 0o777 == 0o600
+    repo.record(("ana", "bob"))  # both have a command running
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "HEAD:a") == FIXED
+
+
+@pytest.mark.parametrize("last_step", ["git add a", "git diff --quiet"])
+def test_lines_that_cannot_get_their_fix_go_to_the_writer_in_the_way(repo, last_step):
+    repo.edit("ana", "a", "line 10\n", "line 10\napple\npear\n")
+    repo.edit("bob", "a", "apple\n", "apple\nplum\n")
+    before = repo.read("a")
+    hook(repo, f"git show :a | sed '/^pear/d; s/apple$/apple pear/' >a; {last_step}")
+    repo.synapse(*COMMIT)
+    assert "apple pear" in repo.git("show", "HEAD:a") and repo.read("a") == before
+    assert [one["writer"] for one in repo.box.synapse("diff", "--json").json()["writers"]] == ["bob"]
 
 
 def test_a_hook_may_add_delete_and_change_other_files(repo):
