@@ -75,7 +75,7 @@ def _update(work: Work, agent: str, call_id: str, *, is_open: bool) -> None:
 
 def _agents_of(changes: dict[bytes, IndexChange], record: _Record) -> dict[bytes, str]:
     """A new change belongs to the call that has begun last."""
-    agents = {}
+    agents: dict[bytes, str] = {}
     for call in record.calls:
         agents |= dict.fromkeys(changes.keys() - call.earlier, call.agent)
     return agents | {path: agent for path, agent in record.agents.items() if path in changes}

@@ -48,7 +48,7 @@ def prepared(here: Checkout, commit: StagedCommit, progress: Progress) -> Iterat
         try:
             content = _content(here, commit)
             with copy.refreshing([content], ignored):
-                tree_id = commit.index.git("write-tree").decode("ascii").strip()
+                tree_id = commit.private.git("write-tree").decode("ascii").strip()
         finally:
             ignored.cancel()
         hook = hook_setup.install(here, copy.root, commit.env)
@@ -105,8 +105,8 @@ class HookCopy:
         for path, entry in entries.items():
             if entry and entry.mode != GITLINK:
                 contents[path] = entry.mode, self._git("cat-file", "blob", entry.id)
-        self._commit.index.put({path: entry for path, entry in entries.items() if path not in contents})
-        self._commit.index.put_contents(contents)
+        self._commit.private.put({path: entry for path, entry in entries.items() if path not in contents})
+        self._commit.private.put_contents(contents)
 
     def fixes(self, staged: Mapping[str, TreeEntry | None]) -> list[Fix]:
         """List the files that the hook has changed. Ignored ones count only if they are ``staged``."""
@@ -117,7 +117,7 @@ class HookCopy:
     def _version_before(self, path: str) -> NewFile | None:
         if path in self._before:
             return self._before[path]
-        entry = self._commit.index.entries([path]).get(path)
+        entry = self._commit.private.entries([path]).get(path)
         if entry is None or entry.mode == GITLINK:
             return None
         return NewFile(entry.mode, self._git("cat-file", "--filters", f"{self._tree_id}:{index.argument(path)}"))
