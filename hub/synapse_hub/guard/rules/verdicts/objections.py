@@ -37,6 +37,7 @@ from synapse_hub.guard.rules.model.facts import (
     PartialStaging,
     Privileged,
     PrunedWorktree,
+    PushedAmend,
     PushToMain,
     Question,
     RemovedFolders,
@@ -148,7 +149,7 @@ def _harms(fact: Fact) -> Iterable[Harm]:  # noqa: C901 - one case for each kind
             return [Harm(PERSON, Verb.TAKE)]
         case Setting() | Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch():
             return ()
-        case StaleIndex() | StrayEntries() | RevertingCommit() | UnnamedTargets() | Unchecked():
+        case StaleIndex() | StrayEntries() | RevertingCommit() | PushedAmend() | UnnamedTargets() | Unchecked():
             return ()
         case _:
             assert_never(fact)
@@ -162,7 +163,7 @@ def _final(fact: Fact) -> Final | None:
             return Final.ALWAYS_DENIED
         case SignalledProcesses(foreign) if any(process.is_program for process in foreign):
             return Final.ALWAYS_DENIED
-        case StaleIndex() | StrayEntries() | RevertingCommit() | UnnamedTargets():
+        case StaleIndex() | StrayEntries() | RevertingCommit() | PushedAmend() | UnnamedTargets():
             return Final.NEEDS_CORRECTION
         case Unchecked():
             return Final.UNCHECKED

@@ -13,6 +13,7 @@ from synapse_hub.guard.rules.model.facts import (
     PartialStaging,
     Privileged,
     PrunedWorktree,
+    PushedAmend,
     PushToMain,
     RemovedFolders,
     RemovedRepositories,
@@ -57,6 +58,18 @@ def push_to_main(command: str, push: PushToMain) -> Explanation:
     refspec = texts.shell(f"{branch}:refs/heads/{branch}")
     way = f"To push your branch under its own name:  git push -u {texts.shell(remote)} {refspec}"
     return Explanation(reason, (way, "To open a pull request:  synapse-git land --pr"))
+
+
+def pushed_amend(command: str, amend: PushedAmend) -> Explanation:
+    reason = (
+        f"{command} would amend {amend.commit[:8]}, which is already pushed to {texts.said(amend.upstream)}. "
+        "The next pull would bring back whatever the amend takes out."
+    )
+    ways = (
+        "Make a new commit instead:  synapse-git commit -m MESSAGE",
+        "If you were asked to rewrite the remote branch, amend and force-push in one command line.",
+    )
+    return Explanation(reason, ways)
 
 
 def pruned_worktree(command: str, pruned: PrunedWorktree) -> Explanation:

@@ -27,6 +27,7 @@ from synapse_hub.guard.rules.model.facts import (
     PartialStaging,
     Privileged,
     PrunedWorktree,
+    PushedAmend,
     PushToMain,
     Question,
     RemovedFolders,
@@ -115,6 +116,8 @@ def of(objection: Objection, reader: Reader) -> Explanation:  # noqa: C901 - one
             return fixed_reasons.partial_staging(command, fact)
         case StaleIndex():
             return fixed_reasons.stale_index(command, fact)
+        case PushedAmend():
+            return fixed_reasons.pushed_amend(command, fact)
         case UnnamedTargets():
             return fixed_reasons.unnamed_targets(command, fact)
         case StrayEntries():
