@@ -141,7 +141,7 @@ def _try_installation(session: nox.Session, source: str, home: str) -> None:
         session.run(program, "demo", env=env, external=True)
         session.run(program, "doctor", env=env, external=True)
         # An installation without the manual knows no topic, and `help` fails then.
-        for topic in ("SCOPE_CONFLICT", "how-to/install"):
+        for topic in ("SCOPE_CONFLICT", "how-to/install", "changelog upgrade-steps"):
             session.run(program, "help", topic, env=env, external=True, silent=True)
         printed = session.run(program, "web", "--no-browser", "--read-only", env=env, external=True, silent=True)
         _fetch_page(str(printed).split()[-1])

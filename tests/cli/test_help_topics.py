@@ -32,6 +32,10 @@ def typed(capsys):
         ("docs/reference/python.md", "## Python", "## MCP"),
         ("husky", "### husky", "### Git LFS"),
         ("upgrading", "## Upgrade", "## Uninstall"),
+        ("upgrade", "(`help changelog`)", "## Uninstall"),
+        ("changelog", "(`help how-to/install upgrade`)", "]("),
+        ("changelog upgrade-steps", "### From before", "# Changelog"),
+        ("namespace ownership", "team init", "reference/events"),
         ("worktrees", "help how-to/claims claims-in-several-worktrees", "internals/"),
         ("how do I queue builds", "--slots 2", "## Names"),
         ("write_stdin", "## Codex", "## Cursor"),
@@ -81,6 +85,14 @@ def test_a_weak_match_is_listed_and_not_shown_as_the_answer(typed, question):
     status, text = typed(f"help {question}")
     assert status == 0
     assert text.startswith("These sections fit best:")
+
+
+@pytest.mark.parametrize("question", ["ownership of a namespace", "exclusion", "revoke"])
+def test_routes_and_events_are_listed_last(typed, question):
+    pages = re.findall(r"(?m)^- `synapse-git help ([\w/-]+)", typed(f"help {question}")[1])
+    is_protocol = [page in ("reference/routes", "reference/events") for page in pages]
+    assert not is_protocol[0]
+    assert is_protocol == sorted(is_protocol)
 
 
 def test_the_tutorials_are_listed_first(typed):

@@ -1,6 +1,6 @@
 """Read the installed manual: its pages, their sections, and the rows about a term in their tables.
 
-A page's name is its path below ``docs/`` without ``.md``, such as ``how-to/land``.
+A page's name is its path below ``docs/`` without ``.md``, such as ``how-to/land``. The changelog is a page too.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from pathlib import Path
 
 from synapse_git.cli.common import markdown_tables
 
+_CHANGELOG = "changelog"
 # The users' pages, in reading order.
 _CHAPTERS = {
     "Learn": ("tutorial-claims", "tutorial", "concepts"),
@@ -67,8 +68,24 @@ def user_pages() -> tuple[str, ...]:
 
 @cache
 def pages() -> tuple[str, ...]:
-    """List all pages, the contributors' last."""
-    return (*user_pages(), *_pages_matching(["internals/*"]))
+    """List all pages: the users', the contributors' and the changelog."""
+    names = [*user_pages(), *_pages_matching(["internals/*"])]
+    if (directory() / file_of(_CHANGELOG)).is_file():
+        names.append(_CHANGELOG)
+    return tuple(names)
+
+
+def file_of(page: str) -> str:
+    """Return a page's path, relative to `directory`."""
+    return "../CHANGELOG.md" if page == _CHANGELOG else f"{page}.md"
+
+
+def _linked_page(page: str, link: str) -> str:
+    """Name the page to which a relative link in ``page`` leads."""
+    path = posixpath.normpath(posixpath.join(posixpath.dirname(file_of(page)), link))
+    if path == file_of(_CHANGELOG):
+        return _CHANGELOG
+    return path.removeprefix("../docs/").removesuffix(".md")
 
 
 def _pages_matching(patterns: Sequence[str]) -> list[str]:
@@ -85,7 +102,7 @@ def sections(page: str) -> tuple[Section, ...]:
     """Split a page at its headings. The first section is the whole page. Empty if there is no such page."""
     if page not in pages():
         return ()
-    lines = (directory() / f"{page}.md").read_text(encoding="utf-8").splitlines()
+    lines = (directory() / file_of(page)).read_text(encoding="utf-8").splitlines()
     headings = [*_headings(lines), (len(lines), 0, "")]
     found = []
     for position, (start, level, heading) in enumerate(headings[:-1]):
@@ -147,9 +164,7 @@ def with_commands(text: str, page: str) -> str:
         if "://" in target:
             return f"{label} ({target})"
         file, _, heading = target.partition("#")
-        linked = page
-        if file:
-            linked = posixpath.normpath(posixpath.join(posixpath.dirname(page), file)).removesuffix(".md")
+        linked = _linked_page(page, file) if file else page
         if linked not in pages():
             return label
         command = f"help {linked} {heading}".rstrip()

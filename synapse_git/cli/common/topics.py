@@ -15,12 +15,13 @@ from synapse_git.cli.common.manual import Section
 _MAX_RESULTS = 10
 _HEADING_WEIGHT = 3
 _LONG_SECTION_WORDS = 300
-# Their many short sections would crowd out the guides, so a search lists them last.
-_LOOK_UP_PAGES = ("reference/cli", "reference/routes", "reference/events", "reference/json")
+# Their many short sections would crowd out the guides, so a search lists them last, and the protocol at the very end.
+_PROTOCOL_PAGES = ("reference/routes", "reference/events")
+_LOOK_UP_PAGES = ("reference/cli", "reference/json", *_PROTOCOL_PAGES)
 _FILLER_WORD = re.compile(
     r"an?|the|this|it|i|me|my|same|much|how|what|why|do|does|is|are|can|should|to|of|in|for|from|with|use|and|s|t"
 )
-_ENDING = re.compile(r"(?<=\w{3})(ing|ed|es|(?<!s)s|e)$")
+_ENDING = re.compile(r"(?<=\w{3})(ing|(?<=er)ship|ed|es|(?<!s)s|e)$")
 _DOUBLED_LAST_LETTER = re.compile(r"(?<=\w{2})([a-z])\1$")
 
 
@@ -110,7 +111,7 @@ def _ranked_matches(wanted: set[str]) -> list[Section]:
             # As in BM25: rare words weigh more, and a long section needs more mentions.
             rarity = math.log(len(counts) / sections_with[word])
             score += rarity * count[word] / (count[word] + damping)
-        ranks[section] = (section.page in _LOOK_UP_PAGES, -score)
+        ranks[section] = (section.page in _LOOK_UP_PAGES, section.page in _PROTOCOL_PAGES, -score)
     return sorted(ranks, key=ranks.__getitem__)
 
 
