@@ -12,13 +12,7 @@ from synapse_git.changes.work.checkout_work import names_of
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
 from synapse_git.languages import parsers
-
-# By language, an import that is only there to run its module. In Python, a comment for the linter shows that.
-_SIDE_EFFECT_IMPORTS = {
-    "JavaScript": rb"""(?:import *|require\()['"]([^'"]+)""",
-    "Go": rb'(?:import|\s) *_ +"([^"]+)',
-    "Python": rb"(?:from \S+ )?import ([\w.]+).*#.*(?:F401|unused-import|noqa\s*$)",
-}
+from synapse_git.languages.families import FAMILIES
 
 
 def notes(parts: Sequence[Part], chosen: Chosen, result: str) -> list[str]:
@@ -45,8 +39,8 @@ def notes(parts: Sequence[Part], chosen: Chosen, result: str) -> list[str]:
 
 def _side_effects_left_out(part: Part, chosen: Chosen) -> Iterator[tuple[str, Writers]]:
     """Find the modules that others import for their effects. No name shows whether the chosen lines need those."""
-    pattern = _SIDE_EFFECT_IMPORTS.get(parsers.family(part.file.path))
-    if part.own is None or pattern is None:
+    pattern = FAMILIES[parsers.family(part.file.path)].side_effect_import
+    if part.own is None or not pattern:
         return
     imported = re.findall(pattern, b"".join(part.own.selection.texts), re.MULTILINE)
     for line in part.own.selection.lines:

@@ -12,11 +12,10 @@ from synapse_git.changes.work.moves import Move
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.writers import NOBODY
 from synapse_git.languages import parsers
+from synapse_git.languages.families import FAMILIES
 from synapse_git.languages.symbols import Form
 
 NEEDS_MOVE = "this change is in code that was moved, and needs that move"
-# In these languages, the files of a package see each other's definitions without an import.
-_WITH_PACKAGES = ("Go", "Java")
 
 
 def added_to(ties: Sequence[Tie], cuts: Sequence[Cut]) -> list[Tie]:
@@ -53,7 +52,7 @@ def _missing_names(source: Cut, destination: Cut) -> Iterator[Tie]:
     before, after = source.base.source.declarations(), result.source.declarations()
     if before is None or after is None:
         return
-    has_packages = parsers.language(source.path) in _WITH_PACKAGES
+    has_packages = FAMILIES[parsers.family(source.path)].is_package_scoped
     names = set()
     for definition in before.definitions:
         if not definition.owner and (definition.is_import or not has_packages):

@@ -14,6 +14,7 @@ from synapse_git.changes.dividing.cuts import Cut, Tie, Version
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
+from synapse_git.languages.families import FAMILIES
 from synapse_git.languages.source import Mention, Role, Source
 
 if TYPE_CHECKING:
@@ -22,8 +23,6 @@ if TYPE_CHECKING:
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 _COMMENT = re.compile(rb"\s*(#(?!include|\[)|//(?!go:embed)|/\*|\* |-- |<!--)")
 _TOP_LEVEL = re.compile(rb"^(?=\w)", re.MULTILINE)
-# Here the files of a package see each other's names without an import.
-_PACKAGE_SCOPED = ("Go", "Java")
 _STAR_IMPORT = re.compile(rb"\bimport \*\s*(#|$)|::\*;", re.MULTILINE)
 # Lists, strings and maps have these members, so a new method of such a name proves nothing.
 _COMMON_MEMBERS = re.compile(
@@ -54,7 +53,7 @@ def ties(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Tie]:
         by_family[parsers.family(cut.path)].append(cut)
     for family, of_family in by_family.items():
         if family:
-            yield from _Family(of_family, imports, is_package_scoped=family in _PACKAGE_SCOPED).ties()
+            yield from _Family(of_family, imports, is_package_scoped=FAMILIES[family].is_package_scoped).ties()
 
 
 def _read_imports(tree: WorkingTree, cuts: Sequence[Cut]) -> CutImports:

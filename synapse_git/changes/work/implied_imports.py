@@ -6,7 +6,6 @@ warning, but a missing one breaks the commit.
 
 from __future__ import annotations
 
-import builtins
 import re
 from collections.abc import Iterable, Sequence
 
@@ -15,6 +14,7 @@ from synapse_git.history.lines import import_statements, line_owners
 from synapse_git.history.lines.import_statements import Imported, words
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.languages import parsers
+from synapse_git.languages.families import FAMILIES
 
 # By module and entry, the syntax that an import enables.
 _ENABLED_SYNTAX = {
@@ -22,11 +22,6 @@ _ENABLED_SYNTAX = {
     (b"", b'_ "embed"'): rb"^\s*//go:embed ",
     (b"react", b"React"): rb"</|/>",
     (b"react", b"* as React"): rb"</|/>",
-}
-_PREDEFINED = {
-    "Python": " ".join(dir(builtins)).encode(),
-    "Java": b"Boolean Double Exception Integer Long Math Object Override String StringBuilder System var",
-    "Rust": b"Box Err None Ok Option Result Self Some String Vec assert assert_eq format println std test vec",
 }
 # `write!` and `writeln!` call a method too.
 _RUST_METHOD = rb"(?:\.|::)([a-z_]\w*)(?:\(|::<)|\b(write)(?:ln)?!"
@@ -37,7 +32,7 @@ def users(path: str, entry: Imported, result: Sequence[Line], lines: Sequence[Li
     family = parsers.family(path)
     if syntax := _ENABLED_SYNTAX.get((entry.module, entry.path)):
         return [line for line in result if line.added_by and re.search(syntax, line.text)]
-    if entry.alias == b"*" and family in _PREDEFINED:
+    if entry.alias == b"*" and FAMILIES[family].predefined:
         return _with_unknown_names(path, result)
     if family == "Rust" and _may_be_trait(entry, lines):
         return _with_trait_methods(entry, result, lines)
@@ -48,7 +43,7 @@ def _with_unknown_names(path: str, result: Sequence[Line]) -> list[Line]:
     """The lines that use a name which the file neither defines nor has had before."""
     names = words(b" ".join(line.text for line in result if line.added_by))
     names -= words(b" ".join(line.text for line in result if not line.added_by))
-    names -= words(_PREDEFINED[parsers.family(path)])
+    names -= words(FAMILIES[parsers.family(path)].predefined)
     found = []
     for _, uses in sorted(unbound_names.uses(path, result, names).items()):
         found += uses

@@ -16,13 +16,9 @@ from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers
 from synapse_git.languages import parsers
+from synapse_git.languages.families import FAMILIES
 from synapse_git.languages.source import Role
 
-# The manifests of the languages in which a package and its modules may have unrelated names, as Pillow and PIL do.
-_LOOSE_MANIFESTS = {
-    "Python": re.compile(r"requirements.*\.(txt|in)$|(pyproject\.toml|Pipfile|setup\.(py|cfg)|environment\.yml)$"),
-    "Java": re.compile(r"(pom\.xml|build\.gradle(\.kts)?|libs\.versions\.toml)$"),
-}
 _SETTING = re.compile(rb"""\s*(#|\[|$|version\b|[\w.-]+ = (true|false|\d+\s*$|['"][A-Za-z]))""")
 
 
@@ -56,12 +52,13 @@ def _package(family: str, module: str) -> str:
 def _is_standard(family: str, module: str) -> bool:
     if family == "Python":
         return _package(family, module) in sys.stdlib_module_names
-    return module.startswith(("node:", "java.", "std::", "core::", "alloc::"))
+    return module.startswith(FAMILIES[family].standard_prefixes)
 
 
 def _adds_dependency(file: OtherFile, path: str, module: str, importers: Writers, staying: Strip) -> bool:
     family = parsers.family(path)
-    is_loose = family in _LOOSE_MANIFESTS and bool(_LOOSE_MANIFESTS[family].search(file.path))
+    loose_manifests = FAMILIES[family].loose_manifests
+    is_loose = bool(loose_manifests and re.search(loose_manifests, file.path))
     if module.startswith(".") or not (is_loose or manifests.is_written_by_installers(file.path)):
         return False
     lines = file.lines()

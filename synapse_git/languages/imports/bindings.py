@@ -10,6 +10,7 @@ from functools import cache
 from typing import NamedTuple
 
 from synapse_git.languages import parsers
+from synapse_git.languages.families import FAMILIES
 from synapse_git.languages.imports.project_files import ProjectFiles
 from synapse_git.languages.imports.resolver import Resolver
 from synapse_git.languages.symbols import Declarations, Definition
@@ -163,7 +164,7 @@ class Bindings:
                 is_open |= declared.has_every_name or declared.has_unknown_exports
             for name in names:
                 by_name.setdefault(name, []).append(path)
-            if declared is None or parsers.family(path) in ("Go", "Java"):  # they pass nothing on
+            if declared is None or FAMILIES[parsers.family(path)].is_package_scoped:  # they pass nothing on
                 continue
             for module in sorted(declared.wildcards):
                 targets = self.resolver.resolve(path, module)
@@ -178,7 +179,7 @@ def _is_visible(definition: Definition, family: str, *, is_outside: bool) -> boo
         return False
     if not is_outside:
         return not definition.is_export_only
-    if family in ("Go", "Java"):
+    if FAMILIES[family].is_package_scoped:
         return not definition.is_import
     return definition.is_importable or family == "Rust"
 

@@ -8,6 +8,7 @@ from functools import cache
 
 from synapse_git.base.repo_paths import to_wire
 from synapse_git.languages import parsers
+from synapse_git.languages.families import FAMILIES
 from synapse_git.languages.imports.bindings import Binding, State
 from synapse_git.languages.symbols import Declarations, Definition, Form
 from synapse_git.merging.breaks import ignored_files, successors, time_limit
@@ -121,7 +122,7 @@ class LocalRemover:
         family, old = parsers.family(path), self._changes.in_base(path)
         if self.side.version(path):
             return self._changes.change(path)
-        if family not in ("Go", "Java"):
+        if not FAMILIES[family].is_package_scoped:
             change = self._changes.change(path)
             if posixpath.dirname(change.path) != posixpath.splitext(path)[0]:
                 return change

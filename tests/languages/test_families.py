@@ -1,0 +1,8 @@
+"""The tables of languages agree."""
+
+from synapse_git.languages import parsers
+from synapse_git.languages.families import FAMILIES
+
+
+def test_each_parsed_language_has_a_family():
+    assert {parsers.family(f"file{extension}") for extension in parsers._LANGUAGES} == FAMILIES.keys()
