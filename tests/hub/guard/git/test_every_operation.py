@@ -215,8 +215,9 @@ def _rows() -> dict[str, Row]:
     rows = {}
     for line in PAGE.read_text().splitlines():
         if line.startswith("| `git "):
-            operation, outcome, left = line.strip("| ").split(" | ")
-            rows[_code(operation)] = Row(outcome, _code(left))
+            operations, outcome, left = line.strip("| ").split(" | ")
+            for operation in operations.split("; "):
+                rows[_code(operation)] = Row(outcome, _code(left))
     return rows
 
 
