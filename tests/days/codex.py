@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import time
 import uuid
 from collections.abc import Sequence
@@ -107,7 +108,5 @@ def _section(edit: Edit) -> str:
     """One file of a patch. A line that stays is quoted as context."""
     old, new = edit.old.splitlines(), edit.new.splitlines()
     lines = [f"*** Update File: {edit.path}\n@@" if old else f"*** Add File: {edit.path}"]
-    lines += [f"-{line}" for line in old if line not in new]
-    for line in new:
-        lines.append(f" {line}" if line in old else f"+{line}")
+    lines += [row[0] + row[2:] for row in difflib.ndiff(old, new) if not row.startswith("?")]
     return "\n".join(lines) + "\n"

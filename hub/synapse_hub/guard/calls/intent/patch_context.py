@@ -18,32 +18,41 @@ _OVERLOOKED = re.compile(rb"[ \t\r\f\v'\".\x80-\xff-]+")
 
 def is_missing(intent: Intent, arguments: object) -> bool:
     """Is the call only a patch, of which a hunk cannot apply? In doubt, it is taken to apply."""
+    return bool(misfits(intent, arguments))
+
+
+def misfits(intent: Intent, arguments: object) -> dict[str, list[Replace]]:
+    """By absolute path, the hunks that cannot apply. Empty unless the call is only a patch."""
     if not intent.is_edit:
-        return False
+        return {}
+    found = {}
     written: set[str] = set()
     for section in edit_preview.patch_sections(arguments):
         path = _resolved(section.path, intent)
-        if section.verb == "Update" and path not in written and not _may_apply(section.hunks, path):
-            return True
+        if section.verb == "Update" and path not in written and (hunks := _missing_in_file(path, section.hunks)):
+            found[path] = hunks
         written |= {path, _resolved(section.moved_to or section.path, intent)}
-    return False
+    return found
+
+
+def missing_in(content: bytes, hunks: Sequence[Replace]) -> list[Replace]:
+    """List the hunks that quote lines which ``content`` lacks."""
+    text = _loose_lines(content)
+    return [hunk for hunk in hunks if _loose_lines(hunk.old.encode(errors="replace")) not in text]
 
 
 def _resolved(path: str, intent: Intent) -> str:
     return os.path.normpath(os.path.join(intent.edit_directory, os.path.expanduser(path)))
 
 
-def _may_apply(hunks: Sequence[Replace], path: str) -> bool:
+def _missing_in_file(path: str, hunks: Sequence[Replace]) -> list[Replace]:
     try:
         content = read(path, HISTORY_MAX_FILE_BYTES)
     except FileNotFoundError:
-        return False
+        return list(hunks)
     except (OSError, ValueError):
-        return True
-    if len(content) >= HISTORY_MAX_FILE_BYTES:
-        return True
-    text = _loose_lines(content)
-    return all(_loose_lines(hunk.old.encode(errors="replace")) in text for hunk in hunks)
+        return []
+    return missing_in(content, hunks) if len(content) < HISTORY_MAX_FILE_BYTES else []
 
 
 def _loose_lines(text: bytes) -> bytes:

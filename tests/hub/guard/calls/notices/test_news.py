@@ -70,7 +70,7 @@ def test_an_agent_hears_once_a_turn_where_others_change_its_file(box, repo):
         box.done("sh", "-c", "sed 's/^line 10$/&@second@and third/' NEWS | tr @ '\\n' >~/new && cat ~/new >NEWS")
         box.done("synapse-git", "diff", "--stat")
         assert first.run("true").told == ""
-    assert first.run("true").told.startswith("synapse-git: claude-2 changed NEWS (lines 12-13). ")
+    assert first.run("true").told == "synapse-git: claude-2 changed NEWS (lines 12-13)."
     second.edit("NEWS", "line 20\n", "twenty\n")
     assert first.run("true").told == ""
 
@@ -90,8 +90,13 @@ def test_an_agent_hears_of_a_change_that_was_committed_before_its_next_call(box,
     first.edit("NEWS", "line 2\n", "line 2\nfirst\n")
     second.edit("NEWS", "line 20\n", "twenty\n")
     second.run("synapse-git commit -m twenty")
-    assert first.run("true").told.startswith("synapse-git: claude-2 changed NEWS (committed by now). ")
+    assert first.run("true").told == "synapse-git: claude-2 changed NEWS (committed by now)."
     assert first.run("true").told == ""
+
+    second.edit("NEWS", "line 4\n", "four\n")
+    assert "changed NEWS (line 5). That is next to your lines" in first.run("true").told
+    second.edit("NEWS", "line 5\n", "five\n")
+    assert "NEWS" not in first.run("synapse-git commit -m first").told
 
 
 @pytest.mark.parametrize(

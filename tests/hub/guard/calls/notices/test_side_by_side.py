@@ -48,7 +48,7 @@ def test_a_notice_gives_no_line_numbers_that_lack_a_writers_committed_changes(bo
     ben.edit("text", "line 20\n", "twenty\n")
     ben.run("synapse-git commit -m twenty")
     SimulatedAgent.started(box).edit("text", "line 30\n", "thirty\n")
-    assert "changed text (partly committed by now)" in ana.heard_by_next_call()
+    assert "changed text." in ana.heard_by_next_call()
 
 
 def test_an_approved_deletion_names_its_commits_once_and_is_logged_after_the_approval(box, agents):

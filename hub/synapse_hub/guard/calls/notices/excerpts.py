@@ -1,0 +1,70 @@
+"""Choose and print the changed lines that explain why an edit has missed its text. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.history.lines import line_matching
+
+MAX_LINES = 20
+_MAX_COLUMNS = 200
+_MAX_COMPARED_BYTES = 100_000
+_ESCAPE = re.compile(rb"\\[nrt]?")
+_TOKEN = re.compile(rb"\w+|\S")
+
+
+class ChangedBlock(NamedTuple):
+    """A change with one line of context on each side. ``now``: indexes in the present file. ``was``: its old text."""
+
+    now: range
+    was: bytes
+
+
+def changed_blocks(old: Sequence[bytes], new: Sequence[bytes], among: Collection[bytes]) -> list[ChangedBlock]:
+    """List the changes from ``old`` to ``new`` that add or remove one of the lines ``among``."""
+    blocks = []
+    shift = 0
+    for hunk in line_matching.hunks(old, new):
+        start = hunk.start + shift
+        shift += len(hunk.new) - (hunk.end - hunk.start)
+        if any(line in among for line in (*old[hunk.start : hunk.end], *hunk.new)):
+            now = range(max(start - 1, 0), min(start + len(hunk.new) + 1, len(new)))
+            blocks.append(ChangedBlock(now, b"".join(old[max(hunk.start - 1, 0) : hunk.end + 1])))
+    return blocks
+
+
+def missed_by(call_text: str, blocks: Sequence[ChangedBlock], lines: Sequence[bytes]) -> list[ChangedBlock]:
+    """Find the blocks of which the call quotes text that is no longer there. The best match comes first."""
+    quoted = _trigrams(call_text.encode(errors="replace"))
+    scores = {}
+    for block in blocks:
+        was = quoted & _trigrams(block.was)
+        if was - _trigrams(b"".join(lines[block.now.start : block.now.stop])):
+            scores[block] = len(was)
+    return sorted(scores, key=lambda block: -scores[block])
+
+
+def numbered(blocks: Sequence[ChangedBlock], lines: Sequence[bytes], most: int) -> list[str]:
+    """Print up to ``most`` lines in the file's order. Earlier ``blocks`` have priority."""
+    wanted = list(dict.fromkeys(index for block in blocks for index in block.now))
+    rows = [f"{index + 1}|{_printable(lines[index])}" for index in sorted(wanted[:most])]
+    if rest := wanted[most:]:
+        rows.append(f"Not shown: changes within lines {min(rest) + 1}-{max(rest) + 1}.")
+    return rows
+
+
+def _trigrams(text: bytes) -> set[tuple[bytes, ...]]:
+    """Each run of three tokens. Escapes are dropped, since a script or JSON spells the same text differently."""
+    tokens = _TOKEN.findall(_ESCAPE.sub(b" ", text[:_MAX_COMPARED_BYTES]))
+    return set(zip(tokens, tokens[1:], tokens[2:], strict=False))
+
+
+def _printable(line: bytes) -> str:
+    """Escape control characters. Tabs and blanks stay, because the retry has to quote them."""
+    text = line_matching.without_end(line).decode(errors="replace")
+    if len(text) > _MAX_COLUMNS:
+        text = text[:_MAX_COLUMNS] + "…"
+    return "".join(char if char.isprintable() or char == "\t" else repo_paths.show(char) for char in text)
