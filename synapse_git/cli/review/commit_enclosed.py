@@ -9,12 +9,14 @@ from synapse_git.changes.commit.enclosed_lines import EnclosedLines
 from synapse_git.changes.work.checkout_work import Work, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.history.lines.writers import Writer
 
 _SHOWN = 5
 
 
 def mention(context: Context, work: Work, agent: str, enclosed: Sequence[EnclosedLines]) -> None:
-    """Quote each line, with the commands that add it to the commit of ``agent``."""
+    """Quote each line whose writer is in doubt, with the commands that add it to the commit of ``agent``."""
+    enclosed = [lines for lines in enclosed if any(map(_may_be_misjudged, lines.writers))]
     for lines in enclosed[:_SHOWN]:
         names = names_of(lines.writers)
         place = f"{repo_paths.show(lines.path)}:{lines.number}"
@@ -30,6 +32,11 @@ def mention(context: Context, work: Work, agent: str, enclosed: Sequence[Enclose
         )
     if len(enclosed) > _SHOWN:
         output.message(f"The same applies to {len(enclosed) - _SHOWN} more places.")
+
+
+def _may_be_misjudged(writer: Writer) -> bool:
+    """Is there no proof of this writer? A change counts as the person's whenever no call explains it."""
+    return not writer.agents or writer.is_guess or writer.is_uncertain
 
 
 def document(enclosed: Sequence[EnclosedLines]) -> list[dict[str, object]]:

@@ -41,8 +41,6 @@ def show(
         output.structure(document)
     else:
         _report(context, work, names, plan, outcome, request.writers)
-    if commit_tested.OPTION in call.flags:  # the tests have passed without a neighbour's lines
-        enclosed = [lines for lines in enclosed if any(YOU in writer.candidates for writer in lines.writers)]
     commit_enclosed.mention(context, work, names[0], enclosed)
 
 
@@ -100,41 +98,53 @@ def _report(
         return
     planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
     chosen = by(*names)
-    notes = []
-    for part in planned:
-        path, others = repo_paths.show(part.file.path), part.file.others(chosen)
-        whose = _called(context, others | adjustments.renames_left_out(part, chosen)) or "later turns"
-        if part.partial and part.file.path in work.corrected_paths:
-            notes.append(f"{path} was partly committed: the other changes by {whose} stay uncommitted.")
-        elif part.partial:
-            notes.append(f"{path} was partly committed: the changes by {whose} stay uncommitted.")
-        elif others and part.file.owned.lines is None:
-            notes.append(f"{path} cannot be divided, so the commit includes the changes by {whose}.")
-    more = [f"The same applies to {len(notes) - _SHOWN} more files."] if len(notes) > _SHOWN else []
-    more += [f"{note}." for note in adjustments.notes(planned, chosen, "The commit")]
+    notes = _on_shared_files(context, work, planned, chosen)
+    notes += [f"{note}." for note in adjustments.notes(planned, chosen, "The commit")]
     touched_up = {part.file.path: writers for part in planned if (writers := _touched_up_by(part, chosen))}
     if touched_up:
         whose = _called(context, NOBODY.union(*touched_up.values()))
-        more.append(f"Lines in {output.listed([*touched_up])} were committed with renames or formatting by {whose}.")
+        notes.append(f"Lines in {output.listed([*touched_up])} were committed with renames or formatting by {whose}.")
     if corrected := _corrected(work, plan):
-        more.append(
+        notes.append(
             f"The commit includes the user's corrections and additions within this work: {output.listed(corrected)}."
         )
     if work.taken_doubts:
         whose = "the user's" if work_access.acting_agent(context) else "yours"
         paths = output.listed(sorted(work.taken_doubts), most=_SHOWN)
-        more.append(f"The commit includes changes that are tied to this work, and may be {whose}: {paths}.")
+        notes.append(f"The commit includes changes that are tied to this work, and may be {whose}: {paths}.")
     if unchecked_paths and not commit_tested.has_passed(context, work, testers, outcome.old_head, planned):
-        more.append(f"note: {unchecked.note(unchecked_paths)}")
-    more += commit_numbers.notes(work.tree.objects, outcome.commit, planned)
+        notes.append(f"note: {unchecked.note(unchecked_paths)}")
+    notes += commit_numbers.notes(work.tree.objects, outcome.commit, planned)
     if tested := commit_tested.note(context, work, testers, planned, outcome):
-        more.append(tested)
+        notes.append(tested)
     replaced = [
         f"The index had lines of {repo_paths.show(path)} that were not in the file. To see them: git show {blob}"
         for path, blob in outcome.unstaged
     ]
-    if notes or more or replaced:
-        output.result("\n".join([*notes[:_SHOWN], *more, *replaced]))
+    if notes or replaced:
+        output.result("\n".join([*notes, *replaced]))
+
+
+def _on_shared_files(context: Context, work: Work, parts: Sequence[Part], chosen: Chosen) -> list[str]:
+    """Say in one line what stays uncommitted, and in another what of others had to go in."""
+
+    def others_in(some: Sequence[Part]) -> str:
+        writers = NOBODY
+        for part in some:
+            writers |= part.file.others(chosen) | adjustments.renames_left_out(part, chosen)
+        return _called(context, writers) or "later turns"
+
+    notes = []
+    if divided := [part for part in parts if part.partial]:
+        paths = [part.file.path for part in divided]
+        changes = "other changes" if any(path in work.corrected_paths for path in paths) else "changes"
+        files, verb = output.listed(paths, most=_SHOWN), "was" if len(paths) == 1 else "were"
+        notes.append(f"{files} {verb} partly committed: the {changes} by {others_in(divided)} stay uncommitted.")
+    indivisible = [part for part in parts if not part.partial and part.file.owned.lines is None]
+    if shared := [part for part in indivisible if part.file.others(chosen)]:
+        files = output.listed([part.file.path for part in shared], most=_SHOWN)
+        notes.append(f"{files} cannot be divided, so the commit includes the changes by {others_in(shared)}.")
+    return notes
 
 
 def _touched_up_by(part: Part, chosen: Chosen) -> Writers:

@@ -22,7 +22,8 @@ def test_the_line_is_quoted_and_the_printed_command_adds_it(box):
     box.done("synapse-git", "agents", "install", "claude")
     first, second = (SimulatedAgent.started(box, route=OwnProcess) for _ in range(2))
     first.write("my notes", NOTES)
-    second.edit("my notes", "first by ana\n", "first by ana\nin the middle\n")
+    with second.calling("Bash", command="./generate"):
+        box.write("my notes", NOTES.replace("\n", "\nin the middle\n", 1))
     for agent in (first, second):
         agent.event("Stop")
 
@@ -41,7 +42,16 @@ def test_json_lists_the_line(box, shared):
     assert answer["enclosed"] == [{"path": "my notes", "line": 4, "writers": ["ben"]}]
 
 
+def test_lines_of_a_certain_writer_take_one_line_for_all_files(box, shared):
+    shared.run("ana", "cp 'my notes' other")
+    for path in ("my notes", "other"):
+        shared.edit("ben", path, "first by ana\n", "first by ana\nin the middle\n")
+    told = box.synapse("commit", "-qm", "notes", "--of", "ana").text
+    about_ben = [line for line in told.splitlines() if "ben" in line]
+    assert about_ben == ["my notes, other were partly committed: the changes by ben stay uncommitted."]
+
+
 def test_a_line_at_the_edge_of_the_agents_block_is_not_named(box, shared):
     shared.edit("ben", "my notes", "second by ana\n", "second by ana\nbelow\n")
-    told = box.synapse("commit", "-qm", "notes", "--of", "ana")
-    assert told.code == 0 and "between" not in told.text
+    told = box.synapse("commit", "-qm", "notes", "--of", "ana", "--json")
+    assert told.code == 0 and "enclosed" not in told.json()

@@ -41,6 +41,14 @@ def test_json_lists_them(box, command):
     assert json.loads(guarded(box, FILES).synapse(*command, "--json"))["unchecked"] == UNCHECKED
 
 
+@pytest.mark.parametrize(("tests", "is_noted"), [("true", False), ("false", True)])
+def test_passed_tests_make_the_note_needless(box, tests, is_noted):
+    box.env["TMPDIR"] = str(box.home)
+    repo = guarded(box, {"a.rb": APART})
+    box.synapse("alone", "--of", "bob", "--", tests)
+    assert ("check for undefined names" in repo.synapse(*COMMIT)) == is_noted
+
+
 def test_nothing_is_said_where_nothing_is_divided(box):
     repo = guarded(box, {"a.rb": APART})
     assert "note" not in repo.synapse("undo", "bob")

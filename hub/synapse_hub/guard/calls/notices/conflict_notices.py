@@ -126,14 +126,32 @@ class ConflictNotices:
         """Those that the agent can do something about come first."""
         conflicts = sorted(conflicts, key=lambda found: not (found.breaks or _to_act_on(found)))
         subject = f"Your work in {show(directory)}" if directory else "Your work"
+        landing_failed = self._landing_failed(agent, here)
         lines = []
         for found in conflicts[:_MAX_SIDES]:
+            if not _advice([found], directory, landing_failed=landing_failed):
+                lines.append(self._in_brief(agent, subject, found))
+                continue
             lines += self._describe(agent, subject, found)
             lines += [f"  {line}" for line in wording.how_to_look(found, directory)]
         if len(conflicts) > _MAX_SIDES:
             lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
-        lines += _advice(conflicts[:_MAX_SIDES], directory, landing_failed=self._landing_failed(agent, here))
+        lines += _advice(conflicts[:_MAX_SIDES], directory, landing_failed=landing_failed)
         return "\n".join(lines)
+
+    def _in_brief(self, agent: str, subject: str, found: Conflict) -> str:
+        """One line for a conflict that is left to the other side, or is not certain yet."""
+        other = self._other_side(agent, found.theirs)
+        if found.breaks:
+            first = break_wording.what(found.breaks[0], "your work", "that branch").removesuffix(".")
+            what = texts.few([first], 1, len(found.breaks))
+            fact = f"{subject} will break when it is merged with {other}: {what}."
+        elif found.certain:
+            places = texts.few([*map(wording.place, found.certain)], _MAX_FILES)
+            fact = f"{subject} will conflict with {other} in {places}. Yours came first."
+        else:
+            fact = _also_changes(other, found)
+        return f"synapse-git: {fact} You need not do anything."
 
     def _landing_failed(self, agent: str, here: Checkout) -> bool:
         """Has the present commit failed to land during this agent's session?"""
@@ -165,8 +183,7 @@ class ConflictNotices:
         if found.breaks:
             return _describe_breaks(subject, other, found)
         if not found.certain and not found.with_driver:
-            paths = texts.few([*map(wording.path_of, found.files)])
-            return [f"synapse-git: The work of {other} also changes {paths}. The lines cannot be compared yet."]
+            return [f"synapse-git: {_also_changes(other, found)}"]
         verb = "will" if found.certain else "may"
         lines = [f"synapse-git: {subject} {verb} conflict with {other} when they are merged:"]
         to_act_on = _to_act_on(found)
@@ -178,6 +195,11 @@ class ConflictNotices:
         if len(found.files) > _MAX_FILES:
             lines.append(f"  and {len(found.files) - _MAX_FILES} more:  synapse-git conflicts")
         return lines
+
+
+def _also_changes(other: str, found: Conflict) -> str:
+    paths = texts.few([*map(wording.path_of, found.files)])
+    return f"The work of {other} also changes {paths}. The lines cannot be compared yet."
 
 
 def _describe_breaks(subject: str, other: str, found: Conflict) -> list[str]:
@@ -244,7 +266,7 @@ def _advice(conflicts: Sequence[Conflict], directory: str, *, landing_failed: bo
                 sentences.append(f"Where you only add lines: {wording.MOVE_LINES}")
             else:
                 sentences.append("Where the task needs this change, go on, and tell the user about the conflict.")
-    return [*dict.fromkeys(sentences)] or ["You need not do anything."]
+    return [*dict.fromkeys(sentences)]
 
 
 def _for_break(found: Conflict, one: Break, directory: str) -> str:

@@ -31,7 +31,8 @@ def test_both_are_told_once_of_each_file(box, agents):
     assert "will conflict with branch ana (claude-1)" in later
     assert "near, line 10: both change" in later and "tell the user" in later
     earlier = ana.edit("near", "line 1\n", "one\ntwo\n").told
-    assert "near, line 11:" in earlier and earlier.endswith("You need not do anything.")
+    assert "near, line 11." in earlier and earlier.endswith("You need not do anything.")
+    assert len(earlier.removeprefix("Your edit was made.\n").splitlines()) == 1
     assert "far" not in later + earlier
     assert ana.edit("near", "ana\n", "again\n").told == ben.run("true").told == ""
 
