@@ -1,4 +1,4 @@
-"""Who made a commit or a stash entry, or began a rebase."""
+"""Who made a commit or a stash entry, began a rebase, or pushed."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple, get_args
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import git
 
-Kind = Literal["commit", "stash", "rebase"]
+Kind = Literal["commit", "stash", "rebase", "push"]
 
 
 class Maker(NamedTuple):

@@ -9,7 +9,14 @@ from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules import git_refusals, hooks_path_lookups, process_lookups
-from synapse_hub.guard.rules.branches import branch_drops, forced_pushes, landing_lookups, push_lookups, ref_lookups
+from synapse_hub.guard.rules.branches import (
+    branch_drops,
+    forced_pushes,
+    landing_lookups,
+    push_lookups,
+    pushed_amends,
+    ref_lookups,
+)
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.rules.files import (
     commit_lookups,
@@ -151,6 +158,7 @@ def _in_checkout(  # noqa: C901 - one case for each effect
             yield from ref_lookups.merged(scene, here, effect)
         case Rewinds():
             yield from ref_lookups.rewound(scene, here, effect)
+            yield from pushed_amends.find(scene, here)
         case CutsOut():
             yield from branch_drops.by_cut(scene, here, effect)
         case Rewrites():

@@ -133,3 +133,20 @@ def test_land_is_not_advised_if_it_conflicts_with_the_uncommitted_lines(box, age
     colleague_changes(box, "text")
     refusal = puller.dry_run(MERGING_PULL).refusal
     assert "check --wait" in refusal and "synapse-git land" not in refusal
+
+
+@pytest.mark.parametrize("branch", ["main", "feature"])
+def test_a_commit_that_a_neighbour_has_pushed_is_not_amended(box, agents, branch):
+    maker, neighbour = agents
+    amend = "git commit --amend -qm better"
+    box.done("git", "checkout", "-qB", branch)
+    assert maker.dry_run(amend).decision == "allow"
+    neighbour.run(f"git push -qu origin {branch}")
+    for command in (amend, "synapse-git commit --amend --no-edit"):
+        assert "Make a new commit" in maker.dry_run(command).refusal
+    if branch == "feature":
+        for option in ("-f", "--force-with-lease"):
+            assert maker.dry_run(f"{amend} && git push {option}").decision == "allow"
+    maker.run(f"echo more >>src/a.py && git commit -qm more src/a.py && {amend} && git push -q")
+    assert maker.dry_run(amend).decision == "allow"
+    assert "already pushed" in maker.dry_run(f"{amend} && synapse-git land origin/{branch}").refusal

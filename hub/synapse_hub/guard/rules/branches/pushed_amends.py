@@ -1,0 +1,69 @@
+"""Find an amend of a commit that is already pushed. A pull would merge the original back in.
+
+In a shared checkout, any push publishes everybody's commits, so an agent may not know that its commit is out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from synapse_git.repo import git, mainlines, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.branches import rev_lists
+from synapse_hub.guard.rules.commands.own_commands import COMMIT
+from synapse_hub.guard.rules.model.facts import PushedAmend
+from synapse_hub.guard.rules.model.owners import OWN
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.shell.model.effects import Effect, ForcePushes, Lands, Merges, MovesHead
+
+
+def note_push(scene: Scene, here: Checkout, commit: str, branch: str) -> None:
+    """Record that the agent pushes ``commit`` to a remote's ``branch``."""
+    scene.authorship.record(here, "push", [_push_key(commit, branch)], scene.agent)
+
+
+def find(scene: Scene, here: Checkout) -> Iterator[PushedAmend]:
+    """Judge the current step if it amends the agent's own commit. Raises: CheckoutError."""
+    if scene.current.name not in ("git commit", COMMIT):
+        return
+    line = scene.expected_refs(here)
+    commit = line.head.commit
+    if not line.current or not commit or line.head.parent or not line.head.is_exact:
+        return
+    upstream = remotes.upstream(here.common_dir, line.current)
+    if upstream is None or upstream.name != line.current or not git.commit_id(here.root, upstream.ref):
+        return
+    if rev_lists.commits(here, commit, "--not", upstream.ref):
+        return
+    makers = [scene.maker(here, "commit", original) for original in scene.authorship.originals(here, [commit])]
+    later = [effect for step in scene.later_steps() for effect in step.effects]
+    # Other rules judge the commits of others, and forced pushes.
+    if OWN not in makers or any(isinstance(effect, ForcePushes) for effect in later):
+        return
+    if any(_pulls(effect, upstream.short) for effect in later) or _is_unaware(scene, here, commit, upstream):
+        yield PushedAmend(commit, upstream.short)
+
+
+def _is_unaware(scene: Scene, here: Checkout, commit: str, upstream: remotes.RemoteBranch) -> bool:
+    """May the agent take the commit for unpushed? If it knows better, a forced push is likely to follow."""
+    key = _push_key(commit, upstream.name)
+    if scene.maker(here, "push", key) == OWN:
+        return False
+    if scene.authorship.author(here, "push", key).by_session:
+        return True
+    # A person who has pushed a feature branch often asks for an amend.
+    return mainlines.read(here.common_dir).of_ref(upstream.ref) is not None
+
+
+def _pulls(effect: Effect, upstream: str) -> bool:
+    match effect:
+        case MovesHead("pull"):
+            return True
+        case Lands(names=names) | Merges("merge", names):
+            return not {upstream, "@{u}", "@{upstream}"}.isdisjoint(names)
+        case _:
+            return False
+
+
+def _push_key(commit: str, branch: str) -> str:
+    return f"{commit} {branch!a}"  # a branch's name need not be UTF-8
