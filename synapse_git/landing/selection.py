@@ -7,7 +7,9 @@ import os
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
 from synapse_git.landing.model import heads
-from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.branches import Branch, Pull
+from synapse_git.repo import mainlines
+from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.checkout import Checkout
 
 
@@ -32,15 +34,24 @@ def find(known: dict[str, Branch], name: str, directory: str) -> Branch | None:
     return fitting[0] if len(fitting) == 1 else None
 
 
-def pulling_branch(here: Checkout, known: dict[str, Branch], name: str) -> Branch | None:
-    """The branch of this checkout, if ``name`` is its upstream on a remote. A local branch of that name comes first."""
+def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
+    """Find the pull that ``land NAME`` means. A local branch of that name comes first. Raises: CheckoutError."""
     if name in known:
         return None
     current = known.get(heads.read(here, here.root, here.git_dir).ref.removeprefix("refs/heads/"))
-    if current is None or not current.upstream.startswith("refs/remotes/"):
+    if current is None:
         return None
-    is_named = current.upstream in (name, f"refs/{name}", f"refs/remotes/{name}")
-    return current if is_named or name.lower() in ("@{u}", "@{upstream}") else None
+    if name.lower() in ("@{u}", "@{upstream}"):
+        return Pull(current, current.upstream) if current.upstream.startswith(FETCHED) else None
+    ref = FETCHED + name.removeprefix("refs/").removeprefix("remotes/")
+    if ref == current.upstream:
+        return Pull(current, ref)
+    lines = mainlines.read(here.common_dir)
+    if ref not in lines.refs or find(known, name, here.root):
+        return None
+    # A pull runs no tests, so it is no way to bring a feature into main.
+    long_lived = lines.of_ref(current.ref)
+    return Pull(current, ref) if long_lived in (None, lines.of_ref(ref)) else None
 
 
 def own_branch(here: Checkout, known: dict[str, Branch], main: str) -> str:

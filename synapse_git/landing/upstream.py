@@ -1,4 +1,4 @@
-"""``land origin/main``: bring the fetched upstream into the current branch, beneath its uncommitted work.
+"""``land origin/main``: bring a fetched branch into the current branch, beneath its uncommitted work.
 
 Like a pull, it runs no tests and pushes nothing. Commits are combined in a temporary worktree.
 """
@@ -6,6 +6,8 @@ Like a pull, it runs no tests and pushes nothing. Commits are combined in a temp
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
+from contextlib import suppress
 
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -14,11 +16,11 @@ from synapse_git.isolation.environment import lock_files
 from synapse_git.landing.destinations import move_main
 from synapse_git.landing.destinations.local_main import LocalMain
 from synapse_git.landing.model import branches
-from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.branches import Branch, Pull
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages import approval, checks, claims, combine, people, pull_plan, pull_worktree
+from synapse_git.landing.stages import approval, checks, combine, people, pull_plan, pull_worktree
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.landing.stages.pull_plan import PullPlan
@@ -30,19 +32,19 @@ _FRESH_FETCH_S = 60.0
 _POLL_S = 0.03
 
 
-def bring_in(invocation: Invocation, local: Branch, steps: Steps | None) -> Outcome:
-    """Update ``local``. The caller has the turn in the queue; without ``steps`` it is a dry run. Raises: Refused."""
-    outcome = Outcome(local.upstream.removeprefix("refs/remotes/"), "", into=local.name)
+def bring_in(invocation: Invocation, pull: Pull, steps: Steps | None) -> Outcome:
+    """Make the pull. The caller has the turn in the queue; without ``steps`` it is a dry run. Raises: Refused."""
+    local = pull.local
+    outcome = Outcome(pull.name, "", into=local.name)
     destination = LocalMain(invocation, local.name, is_named=True, is_pull=True)
     try:
-        for _ in range(_MAX_ROUNDS):
-            if _try_once(invocation, destination, steps, outcome):
-                return outcome
-        outcome.failure = NotLanded(Reason.BUSY, f"{local.shown} keeps changing", "Land again later")
-    except claims.UnderPersonsClaim as failure:
         if steps:
-            failure.ask(invocation)
-        outcome.failure = failure
+            combine.remove_temporary_worktrees(invocation.checkout)
+        for _ in range(_MAX_ROUNDS):
+            if _try_once(invocation, destination, pull.ref, steps, outcome):
+                break
+        else:
+            outcome.failure = NotLanded(Reason.BUSY, f"{local.shown} keeps changing", "Land again later")
     except NotLanded as failure:
         outcome.failure = failure
     except CheckoutError as error:
@@ -50,11 +52,28 @@ def bring_in(invocation: Invocation, local: Branch, steps: Steps | None) -> Outc
     except OSError as error:
         detail = f"a file operation has failed: {error.strerror}"
         outcome.failure = NotLanded(Reason.GIT, detail, "Is the disk full? Mend that, then land again")
-    outcome.notes = []
+    if outcome.failure:
+        outcome.notes = []
+    if steps:
+        with suppress(CheckoutError):
+            outcome.notes += _warn_of_withdrawn(invocation.checkout, destination.main(), pull)
     return outcome
 
 
-def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | None, outcome: Outcome) -> bool:
+def _warn_of_withdrawn(here: Checkout, local: Branch, pull: Pull) -> list[str]:
+    """Name what a forced push has removed, if a merge or a failed pull has left it on the branch."""
+    withdrawn = pull_plan.withdrawn_commits(here, local, pull.ref) if pull.ref == local.upstream else []
+    if not withdrawn:
+        return []
+    removal = f"a forced push has removed {_short_ids(withdrawn)} from {repo_paths.show(pull.name)}"
+    return [f"warning: {removal}. A push of {local.shown} would publish that again"]
+
+
+def _short_ids(commits: Sequence[str]) -> str:
+    return texts.few([commit[:10] for commit in commits])
+
+
+def _try_once(invocation: Invocation, destination: LocalMain, ref: str, steps: Steps | None, outcome: Outcome) -> bool:
     """False if the branch has moved meanwhile. Raises: NotLanded, CheckoutError, OSError, Refused."""
     here = invocation.checkout
     if steps:
@@ -63,7 +82,7 @@ def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | Non
     checks.check_checkout(invocation, local)
     people.record_changes(invocation, local.root)
     with approval.applicant(invocation) as caller:
-        plan = pull_plan.make(here, local, caller)
+        plan = pull_plan.make(here, local, ref, caller)
         question = plan and pull_plan.question(here, plan, caller)
     if plan is None:
         outcome.status = Status.ALREADY
@@ -72,6 +91,9 @@ def _try_once(invocation: Invocation, destination: LocalMain, steps: Steps | Non
             outcome.notes.append("that goes by the last fetch. For newer commits, run this first: git fetch")
         return True
     outcome.notes = [_describe(here, plan)]
+    if plan.drops_commits:
+        dropped = _short_ids(pull_plan.withdrawn_commits(here, local, ref))
+        outcome.notes.append(f"like git pull, this drops what a forced push has removed: {dropped}")
     if steps is None:
         incoming = branches.changes(here, plan.base, plan.fetched.commit)
         destination.check_paths(local, [*incoming], (), plan.fetched.commit, plan.base)
@@ -107,7 +129,8 @@ def _describe(here: Checkout, plan: PullPlan) -> str:
 
 def _combine(invocation: Invocation, steps: Steps, plan: PullPlan, outcome: Outcome) -> str:
     """Make the commit to which the branch moves."""
-    if plan.method is None:
+    has_nothing_to_rebase = plan.method is Method.REBASE and plan.base == plan.local.commit
+    if plan.method is None or has_nothing_to_rebase:
         return plan.fetched.commit
     here = invocation.checkout
     try:
@@ -120,7 +143,7 @@ def _combine(invocation: Invocation, steps: Steps, plan: PullPlan, outcome: Outc
         failure.fix = "Nothing has changed. Mend that, then land again"
         raise
     finally:
-        combine.remove_temporary_worktrees(here, steps)
+        combine.remove_temporary_worktrees(here)
     for path in combined.changelogs:
         outcome.notes.append(f"kept the new entries of both in {repo_paths.show(path)}")
     return combined.commit

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.constants import LANDING_WORKTREE
 from synapse_git.history.storage import worktree_tips
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.worktree_tips import WorktreeTip
@@ -47,7 +48,9 @@ def with_lost_commits(store: Store, root: str, common_dir: str) -> list[RemovedW
     listed = set(lost_commits.tips(store))
     found: list[RemovedWorktree] = []
     for tip in worktree_tips.recorded(store):
-        if not tip.is_removed():
+        # What `land` commits in its temporary worktree only combines commits that branches have.
+        is_temporary = os.path.basename(os.fsdecode(tip.raw_root)).startswith(LANDING_WORKTREE)
+        if is_temporary or not tip.is_removed():
             continue
         last = _unseen_commit(root, common_dir, tip) or tip.commit
         if last in listed:

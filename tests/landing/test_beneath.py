@@ -31,6 +31,14 @@ if not watched:
 sys.argv[1:] = ["land", "one"]
 sys.exit(main())
 """
+# Kills the landing that has started it, with its Git.
+KILL_TREE = """
+import psutil
+me = psutil.Process()
+for process in [*me.parent().children(recursive=True), me.parent()]:
+    if process != me:
+        process.kill()
+"""
 STEPS = {
     "prepared": ("landing.destinations.head_update:HeadUpdate", "prepare"),
     "journal": ("history.storage.landing_journal", "begin"),
@@ -101,6 +109,15 @@ def test_after_a_power_cut_the_next_command_finishes_it_or_takes_it_back(project
     assert project.status() == "## main\n M n"
     assert project.land("one").code == 0
     assert (lines(project), project.status()) == (MERGED, "## main\n M n")
+
+
+def test_the_next_command_unlocks_the_branch_if_git_was_killed_too(project, agent):
+    killer = project.root.parent / "kill_tree.py"
+    killer.write_text(KILL_TREE)
+    assert land_with(project, "prepared", f"exec {sys.executable} {killer}").code == -9
+    assert (project.root / ".git/refs/heads/main.lock").exists()
+    until(lambda: project.sh("synapse-git status") and not project.sh("find .git/refs -name '*.lock'"))
+    agent.run("git commit -qam mine")
 
 
 def test_the_watchdog_takes_a_killed_landing_back_and_keeps_a_later_save(project, agent):

@@ -69,7 +69,7 @@ def test_pull_ff_is_respected_and_the_printed_rebase_works(behind):
     assert behind.at("main^") == behind.at("origin/main")
 
 
-def test_a_working_agents_commit_is_not_rebased_even_after_its_own_rebase(behind):
+def test_a_working_agents_commit_stays_its_own_when_a_neighbour_rebases_it(behind):
     behind.sh("git config pull.rebase true")
     agent = working(behind)
     agent.write("ours")
@@ -78,15 +78,56 @@ def test_a_working_agents_commit_is_not_rebased_even_after_its_own_rebase(behind
     (turn,) = json.loads(behind.sh(f"synapse-git turns {agent.name} --json"))["turns"]
     assert len(turn["commits"]) == 1
     upstream(behind, "echo more >more")
-    refused = behind.outcome("origin/main")
-    assert agent.name in refused["detail"]
-    behind.sh("git -C ../up config receive.denyCurrentBranch updateInstead")
-    for line in refused["fix"].splitlines():
-        behind.sh(line.partition(":  ")[2])
-    agent.event("Stop")
-    assert behind.outcome("origin/main")["status"] == "landed"
-    assert behind.at("main") == behind.at("origin/main")
+    neighbour = working(behind)
+    agent.append("ours")
+    neighbour.run("synapse-git land origin/main")
+    assert behind.at("main^") == behind.at("origin/main")
+    assert agent.dry_run("git commit --amend -m better").decision == "allow"
+    for command in ("git commit --amend -m mine", "git reset --hard HEAD^"):
+        assert agent.name in neighbour.dry_run(command).refusal
     agent.exit()
+    neighbour.exit()
+
+
+def test_only_a_neighbours_reservation_stops_a_pull(behind):
+    puller, neighbour = working(behind), working(behind)
+    neighbour.edit("n", "5\n", "debug\n")
+    neighbour.edit("n", "debug\n", "5\n")
+    neighbour.run("synapse-git claim -t news NEWS")
+    assert "are claimed on main" in puller.run("synapse-git land origin/main", check=False).text
+    neighbour.run("synapse-git release -t news")
+    puller.run("synapse-git land origin/main")
+    assert behind.at("main") == behind.at("origin/main")
+    puller.exit()
+    neighbour.exit()
+
+
+def test_a_feature_branch_merges_main_but_main_takes_no_untested_feature(behind):
+    behind.sh("git -C ../up branch other; git fetch -q; git config pull.rebase true")
+    assert "git merge origin/other" in behind.land("origin/other").text
+    behind.commit("git switch -qc feature; echo ours >ours")
+    behind.sh("git push -qu origin feature; echo mine >>n")
+    assert behind.outcome("origin/main")["status"] == "landed"
+    assert behind.at("feature^1 feature^2") == behind.at("origin/feature origin/main")
+    assert behind.sh("git diff --numstat") == "1\t0\tn"
+
+
+def test_a_withdrawn_commit_is_named_whether_it_stays_or_goes(behind):
+    withdrawn = behind.at("origin/main")[:10]
+    behind.sh("git pull -q; git -C ../up reset -q --hard HEAD^; git fetch -q; echo mine >>n")
+    assert f"removed {withdrawn} from origin/main" in behind.land("origin/main").text
+    behind.sh("git config pull.rebase true")
+    assert f"has removed: {withdrawn}" in behind.land("origin/main").text
+    assert behind.at("main") == behind.at("origin/main")
+    assert behind.sh("git diff --numstat") == "1\t0\tn"
+
+
+def test_temporary_worktrees_leave_no_loss_and_a_half_made_one_is_removed(behind):
+    behind.commit("git config pull.rebase true; printf 'title\\n- old\\n' >NEWS")
+    behind.sh("echo mine >n; git worktree add -q --lock --detach ../synapse-git-land-killed")
+    assert "uncommitted work" in behind.outcome("origin/main")["detail"]
+    assert "bring it back" not in behind.sh("synapse-git recover")
+    assert len(behind.sh("git worktree list").splitlines()) == 1
 
 
 def test_the_persons_edit_and_the_setting_need_an_approval_also_from_a_script(behind):

@@ -17,7 +17,7 @@ from synapse_git.landing import selection, turn
 from synapse_git.landing.destinations import forges, proposal
 from synapse_git.landing.destinations.local_main import LocalMain
 from synapse_git.landing.model import branches, first_checkout
-from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.branches import Branch, Pull
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import Status
 from synapse_git.landing.stages import permission, remarks
@@ -83,11 +83,11 @@ def land(
     by_pr = _defaults_to_pr(here) if pr is None else pr
     first_checkout.locate(context)
     known = branches.read(here)
-    if local := _pulling_branch(context, known, names):
+    if pull := _named_pull(context, known, names):
         if any((names[1:], pr, merge, squash, into, draft, title, body_file, remove)):
-            alone = f"synapse-git land {texts.shell(local.upstream.removeprefix('refs/remotes/'))}"
-            raise UsageError(f"an upstream lands alone, as pull.rebase and pull.ff say. Run: {alone}")
-        return _land_upstream(context, local, dry_run=dry_run)
+            alone = f"synapse-git land {texts.shell(pull.name)}"
+            raise UsageError(f"a fetched branch lands alone, as the settings of Git say. Run: {alone}")
+        return _land_upstream(context, pull, dry_run=dry_run)
     if not by_pr and (draft or title is not None or body_file is not None):
         raise UsageError("--draft, --title and --body-file are for a pull request. Add --pr")
     if (everything or len(names) > 1) and (title is not None or body_file is not None):
@@ -133,12 +133,12 @@ def _check_combinations(names: tuple[str, ...], *, everything: bool, merge: bool
         raise UsageError("--all cannot be used with branch names")
 
 
-def _pulling_branch(context: Context, known: dict[str, Branch], names: tuple[str, ...]) -> Branch | None:
-    """The current branch, if one of ``names`` is its upstream. Raises: UsageError, for another remote branch."""
+def _named_pull(context: Context, known: dict[str, Branch], names: tuple[str, ...]) -> Pull | None:
+    """Find the pull that one of ``names`` means. Raises: UsageError, for another remote branch."""
     here = context.checkout
     for name in names:
-        if local := selection.pulling_branch(here, known, name):
-            return local
+        if pull := selection.pull(here, known, name):
+            return pull
         if not selection.find(known, name, context.directory) and git.commit_id(here.root, f"refs/remotes/{name}"):
             raise UsageError(
                 f"{repo_paths.show(name)} is no local branch, nor the upstream of the current one. "
@@ -147,13 +147,13 @@ def _pulling_branch(context: Context, known: dict[str, Branch], names: tuple[str
     return None
 
 
-def _land_upstream(context: Context, local: Branch, *, dry_run: bool) -> int:
+def _land_upstream(context: Context, pull: Pull, *, dry_run: bool) -> int:
     invocation = land_report.invocation(context)
     with nullcontext() if dry_run else writing_spans.of_landing(context):
-        outcome = turn.land_upstream(invocation, local, dry_run=dry_run)
+        outcome = turn.land_upstream(invocation, pull, dry_run=dry_run)
     invocation.reporter.outcome(outcome)
     if context.json:
-        output.structure({"main": local.name, "branches": [land_report.document(outcome)], "notes": []})
+        output.structure({"main": pull.local.name, "branches": [land_report.document(outcome)], "notes": []})
     return EXIT_REFUSED if outcome.status is Status.FAILED else 0
 
 

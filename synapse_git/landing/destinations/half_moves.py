@@ -19,6 +19,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import landing_journal, replacing
 from synapse_git.history.storage.landing_journal import Journal, MergedFile
 from synapse_git.history.storage.replacing import NewFile, Replacer
+from synapse_git.landing.destinations import ref_locks
 from synapse_git.landing.model import state, uncommitted_files
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages import partial_checkout, work_merges
@@ -36,8 +37,11 @@ def resolve(steps: Steps, root: str, *, is_attended: bool = True) -> str:
     """
     git_dir = checkout.at(root)
     try:
+        ref_locks.remove_abandoned(root)
         journal = landing_journal.unfinished(git_dir)
         if journal is None:
+            with work_merges.working_tree(root) as tree:
+                index.repair(tree)
             landing_journal.cancel(git_dir)
             return ""
         with work_merges.working_tree(root) as tree, landing_journal.changing_files(git_dir):
@@ -62,8 +66,6 @@ def resolve(steps: Steps, root: str, *, is_attended: bool = True) -> str:
 def resolve_after_kill(root: str, env: Mapping[str, str], *, is_attended: bool) -> str:
     """Take the landing lock, and `resolve`. Raises: CheckoutError."""
     with state.locked(checkout.find(root, env), lambda: None) as lock:
-        if landing_journal.unfinished(checkout.at(root)) is None:
-            return ""
         return resolve(Steps(env, lock), root, is_attended=is_attended)
 
 

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import IO
 
+from synapse_git.landing.destinations import ref_locks
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Steps, last_lines
@@ -64,5 +65,9 @@ class HeadUpdate:
 def started(steps: Steps, main: Branch, new: str, message: str) -> Iterator[HeadUpdate]:
     """Start the update of ``main``, with ``message`` for the reflog. The end of the block waits for Git."""
     arguments = ["-c", "core.filesRefLockTimeout=2000", "update-ref", "-m", message, "--stdin"]
-    with tempfile.NamedTemporaryFile() as errors, steps.start_git(main.root, arguments, errors.name) as git:
+    with (
+        ref_locks.recorded(main.root, main.ref, new),
+        tempfile.NamedTemporaryFile() as errors,
+        steps.start_git(main.root, arguments, errors.name) as git,
+    ):
         yield HeadUpdate(git, errors, main, new)

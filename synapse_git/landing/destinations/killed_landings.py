@@ -6,7 +6,7 @@ import os
 from collections.abc import Mapping
 
 from synapse_git.base import files
-from synapse_git.base.constants import LANDING_JOURNAL
+from synapse_git.base.constants import LANDING_JOURNAL, LANDING_TRANSACTION
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout
 
@@ -15,10 +15,15 @@ def has_journal(git_dir: str) -> bool:
     return os.path.lexists(f"{git_dir}/{LANDING_JOURNAL}")
 
 
+def has_leftovers(git_dir: str) -> bool:
+    """May a landing have left changed files or locks?"""
+    return has_journal(git_dir) or os.path.lexists(f"{git_dir}/{LANDING_TRANSACTION}")
+
+
 def resolve_around(directory: str, env: Mapping[str, str]) -> str:
     """Finish or take back a killed landing in the checkout around ``directory``. Returns a warning, or ''."""
     root = checkout.root_around(directory)
-    if not root or not has_journal(checkout.at(root)):
+    if not root or not has_leftovers(checkout.at(root)):
         return ""
     from synapse_git.landing.destinations import half_moves
     from synapse_git.landing.model import state

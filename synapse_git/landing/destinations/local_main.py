@@ -25,7 +25,7 @@ from synapse_git.repo import checkout, mainlines
 class LocalMain:
     """It is the same for all branches, and so is its own `Destinations`. ``is_named``: by ``--into``.
 
-    ``is_pull``: what lands is the branch's own upstream.
+    ``is_pull``: what lands is a fetched branch.
     """
 
     by_pr = False
@@ -72,7 +72,7 @@ class LocalMain:
     def check_paths(
         self, main: Branch, paths: Sequence[str], people: Sequence[str], commit: str, base: str = ""
     ) -> None:
-        check_main(self._invocation, main, paths, people, commit, base)
+        check_main(self._invocation, main, paths, people, commit, base, is_pull=self._is_pull)
 
     def deliver(self, candidate: Candidate, steps: Steps, outcome: Outcome) -> bool:
         move_main.wait_for_commit(candidate.main.root)
@@ -80,8 +80,12 @@ class LocalMain:
             branch, main = candidate.branch, self.main()
             if main.commit != candidate.main.commit:
                 return False
-            edited = check_main(self._invocation, main, [*candidate.changes], candidate.people, candidate.commit)
-            if edited or self._is_rebased(candidate):
+            paths = [*candidate.changes]
+            edited = check_main(
+                self._invocation, main, paths, candidate.people, candidate.commit, is_pull=self._is_pull
+            )
+            # Agents pull often, and a tool's timeout kills Git too. Only our own move has a journal to recover from.
+            if edited or self._is_pull:
                 has_moved = self._move_beneath(candidate._replace(main=main), edited, steps, outcome)
             else:
                 has_moved = self._fast_forward(candidate._replace(main=main), steps, outcome)

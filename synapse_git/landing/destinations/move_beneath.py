@@ -41,7 +41,7 @@ git -c gpg.minTrustLevel="$(git config --default marginal gpg.minTrustLevel)" ve
 """
 # `git hook run` needs Git 2.36.
 _AFTER_MOVE = """
-git update-ref ORIG_HEAD "$old"
+git -c core.hooksPath=/dev/null update-ref ORIG_HEAD "$old"
 hook=$(git rev-parse --path-format=absolute --git-path hooks/post-merge)
 if git --list-cmds=builtins | grep -qx hook; then
     git hook run --ignore-missing post-merge -- 0

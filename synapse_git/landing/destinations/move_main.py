@@ -6,6 +6,7 @@ import os
 import time
 
 from synapse_git.base import files
+from synapse_git.landing.destinations import ref_locks
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.steps import Done, Steps
 from synapse_git.repo import checkout
@@ -33,7 +34,8 @@ def fast_forward(here: Checkout, steps: Steps, main: Branch, commit: str) -> Don
     """Move ``main`` to ``commit`` if it still is where it was, and no file is in the way."""
     given = {"ref": main.ref, "old": main.commit, "new": commit}
     for _ in range(_ATTEMPTS):
-        done = steps.run(main.root or here.common_dir, _FAST_FORWARD if main.root else _SWAP, **given)
+        with ref_locks.recorded(main.root or here.root, main.ref, commit):
+            done = steps.run(main.root or here.common_dir, _FAST_FORWARD if main.root else _SWAP, **given)
         if done.ok or not any(".lock" in line for line in done.errors):
             break
         time.sleep(_RETRY_S)  # an editor's `git status` holds the index for a moment

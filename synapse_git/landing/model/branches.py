@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import first_checkout, heads
 from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, git, reflogs, refs
-from synapse_git.repo.branch_refs import Ref
+from synapse_git.repo.branch_refs import FETCHED, Ref
 from synapse_git.repo.checkout import Checkout
 
 if TYPE_CHECKING:
@@ -49,6 +49,18 @@ class Branch(NamedTuple):
     @property
     def shown(self) -> str:
         return repo_paths.show(self.name)
+
+
+class Pull(NamedTuple):
+    """The checkout's branch ``local`` takes the fetched branch with the full name ``ref``."""
+
+    local: Branch
+    ref: str
+
+    @property
+    def name(self) -> str:
+        """Such as ``origin/main``."""
+        return self.ref.removeprefix(FETCHED)
 
 
 def read(here: Checkout) -> dict[str, Branch]:

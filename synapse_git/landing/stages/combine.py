@@ -10,11 +10,12 @@ import os
 import shutil
 import tempfile
 from collections.abc import Sequence
+from contextlib import suppress
 from enum import Enum, auto
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import CheckoutError
+from synapse_git.base.constants import LANDING_WORKTREE
 from synapse_git.landing.model import branches, state, uncommitted_files
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
@@ -27,7 +28,6 @@ from synapse_git.repo.checkout import Checkout
 
 MERGED_INSTEAD = "it contains merges, whose resolutions a rebase would drop, so it is merged instead"
 
-_TEMPORARY = "synapse-git-land-"
 _LIST_CONFLICTS = "git diff-files -z --name-only --diff-filter=U"
 # An abort resets every file, so what somebody has saved during the rebase is taken along as a patch.
 _REBASE = f"""
@@ -175,7 +175,7 @@ def _run_git(here: Checkout, steps: Steps, branch: Branch, main: Branch, method:
 
 
 def is_temporary(root: str) -> bool:
-    return os.path.basename(root).startswith(_TEMPORARY)
+    return os.path.basename(root).startswith(LANDING_WORKTREE)
 
 
 def rebase_command(here: Checkout, branch: Branch, main: Branch) -> str:
@@ -247,7 +247,7 @@ def create_branch(steps: Steps, root: str, name: str) -> bool:
 
 def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Branch:
     """``branch``, checked out in a new worktree. Without a ``ref`` that is detached. Raises: NotLanded."""
-    root = os.path.realpath(tempfile.mkdtemp(prefix=_TEMPORARY))
+    root = os.path.realpath(tempfile.mkdtemp(prefix=LANDING_WORKTREE))
     script = """
     git worktree add --quiet --detach "$root" "$tip" && cd "$root" && unset GIT_DIR &&
         { [ -z "$ref" ] || git symbolic-ref HEAD "$ref"; } && exit
@@ -264,16 +264,17 @@ def add_temporary_worktree(here: Checkout, steps: Steps, branch: Branch) -> Bran
     return branch._replace(root=root)
 
 
-def remove_temporary_worktrees(here: Checkout, steps: Steps) -> None:
-    """Also those of a landing that was killed."""
+def remove_temporary_worktrees(here: Checkout) -> None:
+    """Remove the temporary worktrees, also those of a landing that was killed. The caller has the landing lock."""
     for git_dir in checkout.every(here.common_dir)[1:]:
         if is_temporary(git_dir):
-            try:
-                root = checkout.linked(git_dir)
-            except OSError as error:
-                raise CheckoutError(f"{git_dir} is damaged. Remove it: rm -r {texts.shell(git_dir)}") from error
-            shutil.rmtree(root, ignore_errors=True)
-            steps.run(here.common_dir, 'git worktree remove --force "$root"', root=root)
+            # Git refuses to remove a worktree whose creation was killed.
+            with suppress(OSError):
+                if is_temporary(root := checkout.linked(git_dir)):
+                    shutil.rmtree(root)
+            shutil.rmtree(git_dir, ignore_errors=True)
+            with suppress(OSError):
+                os.rmdir(os.path.dirname(git_dir))
 
 
 def _protect_ignored(here: Checkout, branch: Branch, main: Branch) -> None:

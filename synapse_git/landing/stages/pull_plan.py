@@ -1,18 +1,16 @@
-"""Decide how a branch takes its fetched upstream, as ``git pull`` would, and whose approval that needs."""
+"""Decide how a branch takes a fetched one, as ``git pull`` would, and whose approval that needs."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git.agents import rights
-from synapse_git.agents.rights import Relation, Verb
+from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.work.relations import Viewpoint
-from synapse_git.history.lines.writers import PERSON, Writer
+from synapse_git.history.lines.writers import PERSON
 from synapse_git.history.storage import makers
-from synapse_git.history.storage.makers import Maker
 from synapse_git.history.storage.store import Store
 from synapse_git.landing.model import branches, uncommitted_files
 from synapse_git.landing.model.branches import Branch
@@ -29,17 +27,21 @@ _OFF = ("false", "no", "off", "0")
 class PullPlan(NamedTuple):
     """``local`` takes ``fetched``. ``method``: None for a fast-forward.
 
-    ``base``: their merge base, or the last local commit of which ``fetched`` has a rebased copy.
+    ``base``: their merge base or fork point, or the last local commit of which ``fetched`` has a rebased copy.
+    ``drops_commits``: the rebase leaves out commits that a forced push has removed.
     """
 
     local: Branch
     fetched: Branch
     base: str
     method: Method | None
+    drops_commits: bool = False
 
     @property
     def verb(self) -> str:
         """The Git command that does the same."""
+        if self.drops_commits:
+            return "rebase --fork-point"
         return "rebase" if self.method is Method.REBASE else "merge"
 
 
@@ -50,32 +52,36 @@ class Question(NamedTuple):
     ids: tuple[str, ...]
 
 
-def make(here: Checkout, local: Branch, caller: Applicant) -> PullPlan | None:
-    """Plan the update of ``local``; None if it has all of its upstream. Raises: NotLanded, CheckoutError."""
-    name = local.upstream.removeprefix("refs/remotes/")
-    fetched = Branch(name, git.commit_id(here.root, local.upstream), "", "", local.upstream)
+def make(here: Checkout, local: Branch, ref: str, caller: Applicant) -> PullPlan | None:
+    """Plan the update of ``local``; None if it has all of the fetched ``ref``. Raises: NotLanded, CheckoutError."""
+    name = ref.removeprefix("refs/remotes/")
+    fetched = Branch(name, git.commit_id(here.root, ref), "", "", ref)
     if not fetched.commit:
         raise NotLanded(Reason.REMOTE, "it was never fetched, or is deleted", "Fetch it: git fetch")
     base = git.output(here.root, "merge-base", local.commit, fetched.commit, ok=(0, 1))
     if not base:
         fix = "A shallow clone needs: git fetch --unshallow"
         raise NotLanded(Reason.GIT, f"it has no history in common with {local.shown}", fix)
+    plan = PullPlan(local, fetched, base, None)
+    rebase, fast_forward = _pull_settings(here, local, ref)
+    if rebase not in _OFF:
+        return _as_rebase(here, plan, caller.history, keeps_merges=rebase in ("merges", "m"))
     if base == fetched.commit:
         return None
-    plan = PullPlan(local, fetched, base, None)
-    rebase = _setting(here, f"branch.{local.name}.rebase") or _setting(here, "pull.rebase") or "false"
-    rebases = rebase not in _OFF
-    fast_forward = _setting(here, "pull.ff") or ("" if rebases else _setting(here, "merge.ff"))
-    if base == local.commit and (rebases or fast_forward not in _OFF):
+    if base == local.commit and fast_forward not in _OFF:
         return plan
     if fast_forward == "only":
-        detail = f"{local.shown} has commits of its own, and pull.ff or merge.ff allows only a fast-forward"
-        fix = f"To rebase them: git -c pull.ff=true -c pull.rebase=true synapse land {texts.shell(name)}"
-        raise NotLanded(Reason.BASE, detail, fix)
-    if not rebases:
-        return plan._replace(method=Method.MERGE_MAIN)
-    _check_rebase(here, plan, caller, keeps_merges=rebase in ("merges", "m"))
-    return plan._replace(method=Method.REBASE, base=_last_published(here, plan, caller.history))
+        raise _not_a_fast_forward(plan)
+    return plan._replace(method=Method.MERGE_MAIN)
+
+
+def withdrawn_commits(here: Checkout, local: Branch, ref: str) -> list[str]:
+    """List the commits of ``local`` that a forced push has removed from ``ref``, the fork point first.
+
+    Raises: CheckoutError.
+    """
+    fork_point = git.output(here.root, "merge-base", "--fork-point", ref, local.commit, ok=(0, 1))
+    return git.output(here.root, "rev-list", fork_point, f"^{ref}", "--").split() if fork_point else []
 
 
 def question(here: Checkout, plan: PullPlan, agent: Applicant) -> Question | None:
@@ -115,22 +121,43 @@ def _setting(here: Checkout, key: str) -> str:
     return os.fsdecode(git.run(arguments, git.scrubbed(os.environ) | given, ok=(0, 1))).strip().lower()
 
 
-def _check_rebase(here: Checkout, plan: PullPlan, caller: Applicant, *, keeps_merges: bool) -> None:
+def _pull_settings(here: Checkout, local: Branch, ref: str) -> tuple[str, str]:
+    """Read the values that count for ``pull.rebase`` and ``pull.ff``."""
+    if ref != local.upstream:  # a rebase on another branch would rewrite pushed commits
+        return "false", _setting(here, "merge.ff")
+    rebase = _setting(here, f"branch.{local.name}.rebase") or _setting(here, "pull.rebase") or "false"
+    fast_forward = _setting(here, "pull.ff")
+    if fast_forward == "only":
+        return "false", fast_forward
+    if not fast_forward and rebase in _OFF:
+        fast_forward = _setting(here, "merge.ff")
+    return rebase, fast_forward
+
+
+def _not_a_fast_forward(plan: PullPlan) -> NotLanded:
+    name = texts.shell(plan.fetched.name)
+    detail = f"{plan.local.shown} has commits of its own, and pull.ff or merge.ff allows only a fast-forward"
+    if plan.fetched.ref == plan.local.upstream:
+        fix = f"To rebase them: git -c pull.ff=true -c pull.rebase=true synapse land {name}"
+    else:
+        fix = f"To merge anyway: git -c merge.ff=true synapse land {name}"
+    return NotLanded(Reason.BASE, detail, fix)
+
+
+def _as_rebase(here: Checkout, plan: PullPlan, history: Store | None, *, keeps_merges: bool) -> PullPlan | None:
+    """Leave out the commits that a forced push has removed, as Git does. None if nothing would change."""
     local, fetched = plan.local, plan.fetched
-    span = f"{fetched.commit}..{local.commit}"
-    if working := _working_makers(git.output(here.root, "rev-list", span, "--").split(), caller):
-        detail = f"pull.rebase is set, and that would rewrite commits of {texts.few(working)}, still at work"
-        fix = f"Land again after that turn, or go on in a worktree:  {in_a_worktree(here, plan, 'rebase')}"
-        raise NotLanded(Reason.BUSY, detail, fix)
-    if keeps_merges and branches.count(here, "--merges", span):
-        fix = f"Rebase it in a worktree:  {in_a_worktree(here, plan, 'rebase --rebase-merges')}"
+    if withdrawn := withdrawn_commits(here, local, fetched.ref):
+        plan = plan._replace(base=withdrawn[0], drops_commits=True)
+    elif plan.base == fetched.commit:
+        return None
+    elif plan.base == local.commit:
+        return plan
+    plan = plan._replace(method=Method.REBASE)
+    if keeps_merges and branches.count(here, "--merges", f"{plan.base}..{local.commit}"):
+        fix = f"Rebase it in a worktree:  {in_a_worktree(here, plan, f'{plan.verb} --rebase-merges')}"
         raise NotLanded(Reason.BASE, f"{local.shown} has merges, which land cannot rebase", fix)
-    # Git's pull would drop the commits that a forced push has removed, and a plain rebase would bring them back.
-    fork_point = git.output(here.root, "merge-base", "--fork-point", fetched.ref, local.commit, ok=(0, 1))
-    if fork_point not in ("", plan.base):
-        detail = f"a forced push has removed commits from it that {local.shown} still has"
-        fix = f"Rebase the rest in a worktree:  {in_a_worktree(here, plan, 'rebase --fork-point')}"
-        raise NotLanded(Reason.REMOTE, detail, fix)
+    return plan._replace(base=_last_published(here, plan, history))
 
 
 def _last_published(here: Checkout, plan: PullPlan, history: Store | None) -> str:
@@ -158,29 +185,6 @@ def _originals(history: Store, commit: str) -> Sequence[str]:
     """List the commits in which the changes of ``commit`` were first made."""
     maker = makers.of(history, "commit", commit)
     return maker.originals if maker and maker.originals else (commit,)
-
-
-def _working_makers(commits: Sequence[str], caller: Applicant) -> list[str]:
-    """Name the other agents whose commits the caller may not rebase."""
-    actors = caller.actors
-    view, names = Viewpoint(actors, caller.name), set()
-    for maker in _first_makers(commits, caller.history) if caller.history else ():
-        session = actors.get(maker.agent)
-        if session and maker.session not in ("", session.key) and not maker.passed_to:  # names are reused
-            continue
-        writer = Writer((maker.agent,), passed_to=maker.passed_to)
-        if not rights.allows(view.relation(writer), Verb.CARRY):
-            names.add(texts.said(view.writer(writer).name))
-    return sorted(names)
-
-
-def _first_makers(commits: Sequence[str], history: Store) -> Iterator[Maker]:
-    """Yield the agents that have made these commits. For a copy, those are the makers of its originals."""
-    for commit in commits:
-        for original in _originals(history, commit):
-            maker = makers.of(history, "commit", original)
-            if maker and maker.agent:
-                yield maker
 
 
 def _edited_by_person(here: Checkout, paths: Sequence[str], agent: Applicant) -> list[str]:

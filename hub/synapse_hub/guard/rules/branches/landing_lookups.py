@@ -12,7 +12,7 @@ from synapse_git.landing.destinations import local_base
 from synapse_git.landing.destinations.remote_view import RemoteView
 from synapse_git.landing.destinations.routing import Router
 from synapse_git.landing.model import branches
-from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.branches import Branch, Pull
 from synapse_git.landing.model.outcome import NotLanded
 from synapse_git.landing.stages import certain_failures, landing_question, permission, pull_plan
 from synapse_git.repo import git, guard_settings, mainlines, remotes
@@ -25,8 +25,8 @@ from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBr
 def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
     """Where the words do not tell which branch is meant, `land` decides when it runs."""
     name = effect.names[0] if len(effect.names) == 1 else None
-    if name and (local := selection.pulling_branch(here, branches.read(here), name)):
-        yield from _pulled(scene, here, local)
+    if name and (pull := selection.pull(here, branches.read(here), name)):
+        yield from _pulled(scene, here, pull)
         return
     if permission.is_unrestricted(here):
         return
@@ -65,15 +65,15 @@ def _arguments(effect: Lands) -> tuple[str, ...]:
     return (*words, *(name or "BRANCH" for name in effect.names))
 
 
-def _pulled(scene: Scene, here: Checkout, local: Branch) -> Iterator[Landing]:
+def _pulled(scene: Scene, here: Checkout, pull: Pull) -> Iterator[Landing]:
     """Judge the landing of an upstream by the last fetch. `land` does that again when it runs."""
     agent = _applicant(scene, here)
     try:
-        plan = pull_plan.make(here, local, agent)
+        plan = pull_plan.make(here, pull.local, pull.ref, agent)
     except NotLanded:
         return
     # Earlier steps do not count: the usual ones commit the agent's own lines and fetch, which seldom clears the way.
-    if plan is None or _is_blocked(scene, here, plan.fetched, local):
+    if plan is None or _is_blocked(scene, here, plan.fetched, pull.local):
         return
     if question := pull_plan.question(here, plan, agent):
         yield Landing(question.reason, "", question.ids, arguments=(plan.fetched.name,))

@@ -13,6 +13,8 @@ from dataclasses import replace
 from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
 from synapse_git.base.errors import CheckoutError
+from synapse_git.landing import selection
+from synapse_git.landing.model import branches
 from synapse_git.landing.stages import work_merges
 from synapse_git.repo import git, mainlines, partial_clones, refs, remotes
 from synapse_git.repo.checkout import Checkout
@@ -139,12 +141,13 @@ def landing_name(scene: Scene, here: Checkout, source: str) -> str:
     """Name ``source`` as `land` takes it to bring it into the current branch; '' if `land` cannot."""
     if _changes_claimed_file(scene, here, source):
         return ""
-    if upstream := _as_upstream(here, source):
-        return upstream
+    name = _full_name(here, source)
+    if name.startswith("refs/remotes/"):
+        pull = selection.pull(here, branches.read(here), name)
+        return pull.name if pull else ""
     is_on_main = refs.branch(here.git_dir) == mainlines.read(here.common_dir).local_main
     if not is_on_main or remotes.uses_pull_requests(here.settings):
         return ""
-    name = _full_name(here, source)
     return name.removeprefix("refs/heads/") if name.startswith("refs/heads/") else ""
 
 

@@ -6,12 +6,9 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-import psutil
-
 from synapse_git.agents.programs import PROGRAMS
-from synapse_git.base import files, process_table, repo_paths
-from synapse_git.base.processes import START_PRECISION_S
-from synapse_git.repo import checkout, operations, refs, unseen_worktrees
+from synapse_git.base import files, repo_paths
+from synapse_git.repo import checkout, git_locks, operations, refs, unseen_worktrees
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.unseen_worktrees import Unseen
 from synapse_hub.checkouts import changed_paths
@@ -121,7 +118,7 @@ def _in_git_dir(scene: Scene, here: Checkout, path: str, names: Sequence[str], *
     if not names:
         yield Damage(path, "git dir" if os.path.isdir(path) else "worktree record")
     elif path.endswith(".lock"):
-        if _is_held(path, here):
+        if git_locks.may_be_held(path, here.common_dir, here.root):
             yield Damage(path, "live lock")
     elif names[0] == "worktrees":
         yield from _in_records(scene, here, path, names[1:], removes=removes)
@@ -167,23 +164,6 @@ def _has_submodule_in(scene: Scene, here: Checkout, path: str) -> bool:
     tree = scene.work.checkout(here).recorder.tree
     git_dirs = [os.path.realpath(checkout.at(tree.full(inner))) for inner in tree.submodules()]
     return any(repo_paths.covers(path, one) or repo_paths.covers(one, path) for one in git_dirs)
-
-
-def _is_held(lock: str, here: Checkout) -> bool:
-    """Git closes a lock file while it waits for an editor. So any Git counts that ran here when the lock was made."""
-    made_at = files.written_at(lock)
-    roots = [os.path.dirname(here.common_dir), here.root]
-    for git_dir in checkout.every(here.common_dir)[1:]:
-        with suppress(OSError):
-            roots.append(checkout.linked(git_dir))
-    for process in process_table.entries():
-        with suppress(psutil.Error, OSError):
-            if process.name() != "git" or process.create_time() > made_at + START_PRECISION_S:
-                continue
-            serves = not {"cat-file", "fsmonitor--daemon", "credential-cache--daemon"}.isdisjoint(process.cmdline())
-            if not serves and any(repo_paths.covers(root, process.cwd()) for root in roots):
-                return True
-    return False
 
 
 def _content(path: str) -> bytes:

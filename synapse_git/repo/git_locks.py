@@ -1,0 +1,32 @@
+"""Tell whether a running Git may hold a lock file. Importing this loads psutil."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+import psutil
+
+from synapse_git.base import files, process_table, repo_paths
+from synapse_git.base.processes import START_PRECISION_S
+from synapse_git.repo import checkout
+
+
+def may_be_held(lock: str, common_dir: str, checkout_root: str) -> bool:
+    """Does a Git still run in the repository that ran when ``lock`` was made?
+
+    Its open files would not tell: Git closes a lock file while it waits for an editor or a hook.
+    """
+    made_at = files.written_at(lock)
+    roots = [os.path.dirname(common_dir), checkout_root]
+    for git_dir in checkout.every(common_dir)[1:]:
+        with suppress(OSError):
+            roots.append(checkout.linked(git_dir))
+    for process in process_table.entries():
+        with suppress(psutil.Error, OSError):
+            if process.name() != "git" or process.create_time() > made_at + START_PRECISION_S:
+                continue
+            serves = not {"cat-file", "fsmonitor--daemon", "credential-cache--daemon"}.isdisjoint(process.cmdline())
+            if not serves and any(repo_paths.covers(root, process.cwd()) for root in roots):
+                return True
+    return False

@@ -1,0 +1,61 @@
+"""Of Git's ref locks, only those of a landing's dead transaction are removed."""
+
+import os
+import subprocess
+import time
+from contextlib import ExitStack, contextmanager
+
+import pytest
+
+from synapse_git.landing.destinations import ref_locks
+from tests.support.waiting import until
+
+
+@pytest.fixture
+def new(project):
+    return project.sh("git commit-tree -p main -m new main^{tree}")
+
+
+@contextmanager
+def prepared_update(project, commit):
+    command = ["git", "-c", "core.hooksPath=/dev/null", "update-ref", "--stdin"]
+    with subprocess.Popen(command, cwd=project.root, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as git:
+        git.stdin.write(f"start\nupdate HEAD {commit}\nprepare\n".encode())
+        assert b"prepare: ok\n" in git.stdout
+        yield git
+
+
+def locks(project):
+    return project.sh("ls .git .git/refs/heads | grep '[.]lock$' || true").split()
+
+
+def recorded(project, commit):
+    return ref_locks.recorded(str(project.root), "refs/heads/main", commit)
+
+
+def test_the_locks_go_only_once_their_git_is_dead(project, new):
+    with ExitStack() as running:
+        with recorded(project, new):
+            git = running.enter_context(prepared_update(project, new))
+        assert locks(project) == ["HEAD.lock", "main.lock"]
+        git.kill()
+
+    def are_removed():
+        ref_locks.remove_abandoned(str(project.root))
+        return not locks(project)
+
+    until(are_removed)
+
+
+def test_the_locks_of_another_move_stay(project, new):
+    with recorded(project, project.at("main")), prepared_update(project, new) as git:
+        git.kill()
+    assert locks(project) == ["HEAD.lock", "main.lock"]
+
+
+def test_a_later_lock_on_head_stays(project, new):
+    with recorded(project, new):
+        project.sh(f"git update-ref HEAD {new}; touch .git/HEAD.lock")
+        later = time.time() + 1
+        os.utime(project.root / ".git/HEAD.lock", (later, later))
+    assert locks(project) == ["HEAD.lock"]
