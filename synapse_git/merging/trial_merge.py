@@ -132,6 +132,11 @@ class Merger:
         command = ["-c", "fastimport.unpackLimit=0", "--git-dir", self._scratch, "fast-import", "--quiet", "--depth=0"]
         return self._start(command, _import_stream(commits)).result().decode("ascii").split()
 
+    def trees(self, commits: Sequence[str]) -> list[str]:
+        """Look up the tree of each commit id."""
+        names = [f"{commit}^{{tree}}" for commit in commits]
+        return self._start(["rev-parse", *names], ()).result().decode("ascii").split()
+
     def merge(self, pairs: Sequence[tuple[str, str]], *options: str) -> list[Merged | str]:
         """For each pair of commits the result, or why Git refuses to merge them. Raises: GitTooOld."""
         return self._merge([*_MERGE_TREE, *options], pairs)

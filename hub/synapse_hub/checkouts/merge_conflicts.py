@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.libgit2 import pygit2
 from synapse_git.merging import trial_merge
-from synapse_git.merging.trial_merge import Merged, Merger
+from synapse_git.merging.trial_merge import Entry, Merged, Merger, NewCommit
 from synapse_git.repo import git, git_config
+from synapse_hub.checkouts.planned_commits import PlannedCommit, PlannedMerge, Revision, existing_base
 
 # Each commit of a range costs two Git calls.
 _MAX_PICKS = 50
@@ -26,31 +28,112 @@ class _Pick(NamedTuple):
     theirs: str
 
 
-def predict(directory: str, verb: str, revisions: Sequence[str], mainline: int = 1) -> tuple[str, ...]:
-    """The conflicting files. A revision that does not exist has none, since Git rejects it.
+class _Result(NamedTuple):
+    """A trial commit, and the files in which making it has met a conflict."""
+
+    commit: str
+    conflicts: frozenset[str] = frozenset()
+
+
+_CommittedWork = Callable[[str], Iterable[Entry]]
+
+
+def predict(
+    directory: str,
+    verb: str,
+    revisions: Sequence[Revision],
+    mainline: int = 1,
+    *,
+    onto: Revision = "HEAD",
+    work: _CommittedWork = lambda _: (),
+) -> tuple[str, ...]:
+    """List the conflicting files. A revision that does not exist has none, since Git rejects it.
 
     ``mainline``: the parent against which a merge commit is picked or reverted.
+    ``work``: gives the files for a `PlannedCommit.work_root`.
 
     Raises: CheckoutError, if the result cannot be told.
     """
-    head = git.commit_id(directory, "HEAD")
-    names = ["@{-1}" if name == "-" else name for name in revisions]
-    if not head:
+    if verb == "merge" and len(revisions) != 1:  # several branches at once are merged cleanly or not at all
         return ()
-    if verb == "merge":
-        # Several branches at once are merged cleanly or not at all.
-        theirs = git.commit_id(directory, names[0]) if len(names) == 1 else ""
-        picks = [_Pick("", theirs)] if theirs else []
-    else:
-        picks = [pick for name in names for pick in _picks(directory, name, mainline, reverts=verb == "revert")]
-    if not picks:
-        return ()
-    if len(picks) > _MAX_PICKS:
-        raise CheckoutError(f"more than {_MAX_PICKS} commits cannot be checked for conflicts. Take fewer at a time")
+    merge = PlannedMerge(onto, verb, tuple(revisions), mainline)
+    common_dir = git.output(directory, "rev-parse", "--path-format=absolute", "--git-common-dir")
+    settings = git_config.read(directory, os.environ).settings
+    root = os.path.join(directory, git.output(directory, "rev-parse", "--show-cdup"))
     try:
-        return _with_git(directory, head, picks, merges=verb == "merge")
+        with trial_merge.opened(root, common_dir, settings) as merger:
+            return _Trial(directory, merger, work).conflicts(merge)
     except trial_merge.GitTooOld:
-        return _with_libgit2(directory, head, picks, merges=verb == "merge")
+        return _with_libgit2(directory, merge)
+
+
+class _Trial:
+    """Makes planned commits in the merger's temporary directory. Methods raise `CheckoutError`."""
+
+    def __init__(self, directory: str, merger: Merger, work: _CommittedWork) -> None:
+        self._directory = directory
+        self._merger = merger
+        self._work = work
+        self._made: dict[Revision, _Result] = {}
+
+    def conflicts(self, merge: PlannedMerge) -> tuple[str, ...]:
+        """List the conflicts of ``merge``. We cannot know how an earlier one is resolved, so its files are left out."""
+        found = self._apply(merge).conflicts
+        return tuple(sorted(found.difference(*(earlier.conflicts for earlier in self._made.values()))))
+
+    def _commit(self, revision: Revision) -> str:
+        """Look up or make a commit; '' if there is none."""
+        if revision not in self._made:
+            match revision:
+                case PlannedCommit():
+                    self._made[revision] = _Result(self._with_work(revision))
+                case PlannedMerge():
+                    self._made[revision] = self._apply(revision)
+                case _:
+                    self._made[revision] = _Result(revision and git.commit_id(self._directory, revision))
+        return self._made[revision].commit
+
+    def _with_work(self, planned: PlannedCommit) -> str:
+        parent, staged = self._commit(planned.parent), self._commit(planned.staged)
+        if not staged:
+            return ""
+        (tree,) = self._merger.trees([staged])
+        entries = self._work(planned.work_root) if planned.work_root else ()
+        return self._merger.commit([NewCommit([parent] if parent else [], tree, entries)])[0]
+
+    def _apply(self, merge: PlannedMerge) -> _Result:
+        head = self._commit(merge.parent)
+        if not head:
+            return _Result("")
+        if merge.verb != "merge":
+            return self._pick(head, self._picks_of(merge))
+        conflicts = frozenset[str]()
+        for theirs in filter(None, map(self._commit, merge.sources)):
+            merged = _merge(self._merger, head, theirs)
+            conflicts = conflicts.union(merged.conflicts)
+            (head,) = self._merger.commit([NewCommit([head, theirs], merged.tree)])
+        return _Result(head, conflicts)
+
+    def _pick(self, head: str, picks: Sequence[_Pick]) -> _Result:
+        ours, *trees = self._merger.trees([head, *chain.from_iterable(picks)])
+        for base, theirs in zip(trees[::2], trees[1::2], strict=True):
+            merged = _merge(self._merger, *self._merger.on_base(base, ours, theirs))
+            if merged.conflicts:
+                return _Result(head, frozenset(merged.conflicts))
+            ours = merged.tree
+        return _Result(self._merger.commit([NewCommit([head], ours)])[0])
+
+    def _picks_of(self, merge: PlannedMerge) -> list[_Pick]:
+        reverts = merge.verb == "revert"
+        picks = []
+        for source in merge.sources:
+            if isinstance(source, str):
+                picks += _picks(self._directory, source, merge.mainline, reverts=reverts)
+            elif (commit := self._commit(source)) and (parent := self._commit(source.parent)):
+                picks.append(_Pick(commit, parent) if reverts else _Pick(parent, commit))
+        if len(picks) > _MAX_PICKS:
+            raise CheckoutError(f"more than {_MAX_PICKS} commits cannot be checked for conflicts. Take fewer at a time")
+        return picks
 
 
 def _picks(directory: str, name: str, mainline: int, *, reverts: bool) -> list[_Pick]:
@@ -71,23 +154,6 @@ def _empty_tree(directory: str) -> str:
     return git.output(directory, "hash-object", "-t", "tree", os.devnull)
 
 
-def _with_git(directory: str, head: str, picks: Sequence[_Pick], *, merges: bool) -> tuple[str, ...]:
-    common_dir = git.output(directory, "rev-parse", "--path-format=absolute", "--git-common-dir")
-    settings = git_config.read(directory, os.environ).settings
-    root = os.path.join(directory, git.output(directory, "rev-parse", "--show-cdup"))
-    with trial_merge.opened(root, common_dir, settings) as merger:
-        if merges:
-            return tuple(sorted(_merge(merger, head, picks[0].theirs).conflicts))
-        names = [f"{name}^{{tree}}" for name in (head, *(name for pick in picks for name in pick))]
-        ours, *trees = git.output(directory, "rev-parse", *names).split()
-        for base, theirs in zip(trees[::2], trees[1::2], strict=True):
-            merged = _merge(merger, *merger.on_base(base, ours, theirs))
-            if merged.conflicts:
-                return tuple(sorted(merged.conflicts))
-            ours = merged.tree
-    return ()
-
-
 def _merge(merger: Merger, ours: str, theirs: str) -> Merged:
     (merged,) = merger.merge([(ours, theirs)], "--allow-unrelated-histories")
     if isinstance(merged, str):
@@ -95,7 +161,16 @@ def _merge(merger: Merger, ours: str, theirs: str) -> Merged:
     return merged
 
 
-def _with_libgit2(directory: str, head: str, picks: Sequence[_Pick], *, merges: bool) -> tuple[str, ...]:
+def _with_libgit2(directory: str, merge: PlannedMerge) -> tuple[str, ...]:
+    """Predict for a Git before 2.39, from the commits that exist already."""
+    head = git.commit_id(directory, existing_base(merge.parent) or "HEAD")
+    merges = merge.verb == "merge"
+    picks = []
+    for source in merge.sources:
+        if merges and (commit := git.commit_id(directory, existing_base(source))):
+            picks.append(_Pick("", commit))
+        elif not merges and isinstance(source, str):
+            picks += _picks(directory, source, merge.mainline, reverts=merge.verb == "revert")
     try:
         repository = pygit2.Repository(directory)
         ours = repository[head].peel(pygit2.Tree)

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
+from synapse_hub.checkouts.planned_commits import Revision
 from synapse_hub.guard.rules.model.present_refs import PresentRefs
 from synapse_hub.guard.rules.model.tips import UNKNOWN_FILES, UNKNOWN_TIP, Position, Tip
 from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION
@@ -107,6 +108,12 @@ class LineRefs:
             if dots in revision:
                 return dots.join(self.resolve(end or "HEAD") for end in revision.split(dots))
         return self.find(revision).commit or revision
+
+    def planned(self, revision: str) -> Revision:
+        """Resolve a revision or a range for a trial merge, which can also make the line's own commits."""
+        if ".." in revision:
+            return self.resolve(revision)
+        return self.find(revision).revision or revision
 
     def spelled_out(self, name: str) -> str:
         """Replace ``-`` or ``@{-N}`` with the branch or commit that it stands for."""

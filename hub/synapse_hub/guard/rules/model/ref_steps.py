@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
+from synapse_hub.checkouts.planned_commits import PlannedCommit, PlannedMerge, Revision
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.tips import UNKNOWN_FILES, UNKNOWN_TIP, Position, Tip
 from synapse_hub.guard.shell.model.effects import (
@@ -54,6 +55,7 @@ class RefSteps:
         self._before_bisection = UNKNOWN_REVISION
         # What a soft reset or a squash has left for the next commit.
         self._uncommitted = UNKNOWN_TIP
+        self._has_committed = False
 
     def apply(self, step: Step) -> None:
         kinds = set(map(type, step.effects))
@@ -195,8 +197,17 @@ class RefSteps:
             commit = head
         else:
             commit = self.refs.find("HEAD^").child().with_copy_of(head)
-        self.refs.move_head(replace(commit.with_copy_of(self._uncommitted), files=head.files))
+        parent = commit.parent or UNKNOWN_TIP
+        # The line's first commit stands for all of its commits of uncommitted work.
+        work_root = "" if self._has_committed else self.refs.present.root
+        plan = PlannedCommit(parent.revision, self._staged(), work_root)
+        self.refs.move_head(replace(commit.with_copy_of(self._uncommitted), files=head.files, plan=plan))
         self._uncommitted = UNKNOWN_TIP
+        self._has_committed = True
+
+    def _staged(self) -> Revision:
+        """The commit with whose files the next commit begins."""
+        return self._uncommitted.plan or self.refs.head.revision
 
     def _reset(self, reset: Rewinds) -> None:
         refs = self.refs
@@ -204,7 +215,7 @@ class RefSteps:
         if target == UNKNOWN_TIP:  # the branch may still have all its commits
             target = replace(refs.head, files=UNKNOWN_FILES, is_exact=False)
         if not reset.with_content:
-            self._uncommitted = self._uncommitted.with_copy_of(refs.head)
+            self._uncommitted = replace(self._uncommitted.with_copy_of(refs.head), plan=self._staged())
             target = replace(target, files=refs.head.files)
         refs.save_orig_head()
         refs.move_head(target)
@@ -215,7 +226,8 @@ class RefSteps:
         theirs = self.refs.find(move.brings.removeprefix("./"))
         files = tip.files.with_merged(theirs.files)
         if theirs.commit and self._has_succeeded(step):
-            tip = theirs if self._contains(theirs, tip) else tip.with_copy_of(theirs)
+            plan = PlannedMerge(tip.revision, "merge", (theirs.revision,))
+            tip = theirs if self._contains(theirs, tip) else replace(tip.with_copy_of(theirs), plan=plan)
         self.refs.save_orig_head()
         self._move_inexactly(tip, files)
 
@@ -227,7 +239,7 @@ class RefSteps:
             if merge.commits:
                 tip = result
             else:
-                self._uncommitted = self._uncommitted.with_copy_of(result)
+                self._uncommitted = replace(self._uncommitted.with_copy_of(result), plan=result.revision)
         if merge.verb == "merge":
             self.refs.save_orig_head()
         self._move_inexactly(tip, files)
@@ -242,7 +254,7 @@ class RefSteps:
             return head
         if merge.may_fast_forward and len(incoming) == 1 and self._contains(incoming[0], head):
             return incoming[0]
-        commit = head.child()
+        commit = replace(head.child(), plan=self._plan(merge))
         for theirs in incoming:
             commit = commit.with_merged(theirs)
         return commit
@@ -252,8 +264,9 @@ class RefSteps:
         refs = self.refs
         tip = refs.head
         commits = refs.present.listed(*map(refs.resolve, pick.revisions))
+        plan = self._plan(pick)
         for _ in commits:
-            tip = tip.child()
+            tip = replace(tip.child(), plan=plan)
         if pick.verb == "revert" or not commits or not tip.contents:
             return tip
         # Only a pick of all that a branch has ahead makes that branch dispensable.
@@ -261,6 +274,12 @@ class RefSteps:
         if set(ahead) <= set(commits):
             return replace(tip, copied=tip.copied.union(ahead))
         return tip
+
+    def _plan(self, merge: Merges) -> Revision:
+        if not merge.may_conflict and merge.brings == UNKNOWN_REVISION:  # a strategy such as `ours` decides
+            return self._staged()
+        sources = tuple(map(self.refs.planned, merge.revisions))
+        return PlannedMerge(self._staged(), merge.verb, sources, merge.mainline)
 
     def _contains(self, tip: Tip, other: Tip) -> bool:
         """Is ``other`` in the history of ``tip``?"""

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from synapse_hub.checkouts.planned_commits import Revision
 from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION
 
 
@@ -30,6 +31,7 @@ class Tip:
     ``merged``: existing commits that the line has merged in.
     ``copied``: existing commits whose changes it has, with those of their ancestors, as after an amend or a squash.
     ``is_exact``: no step had a part in it whose result only Git knows, such as a pull or a rebase.
+    ``plan``: how the line makes it; '' for an existing commit.
     """
 
     commit: str = ""
@@ -38,11 +40,17 @@ class Tip:
     merged: frozenset[str] = frozenset()
     copied: frozenset[str] = frozenset()
     is_exact: bool = True
+    plan: Revision = field(default="", compare=False, repr=False)
 
     @classmethod
     def at(cls, commit: str, name: str = "") -> Tip:
         """Make the tip for an existing commit. ``name``: its ref, whose reflog tells whether it was rewritten."""
         return cls(commit, Position(name or commit)) if commit else cls()
+
+    @property
+    def revision(self) -> Revision:
+        """This commit as a trial merge takes it; '' if it is unknown."""
+        return self.plan or self.commit
 
     @property
     def ancestors(self) -> list[str]:
