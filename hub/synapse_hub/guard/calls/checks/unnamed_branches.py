@@ -8,6 +8,7 @@ from fnmatch import fnmatchcase
 from synapse_git.repo import checkout, refs
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.checks import gone_branches
 from synapse_hub.guard.rules.branches import branch_drops, rev_lists
 from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
 from synapse_hub.guard.rules.model.scene import Scene
@@ -44,6 +45,8 @@ def findings(scene: Scene, commands: Sequence[Command], index: int) -> Iterator[
     for branch in branch_logs.tips(here.common_dir):
         if any(fnmatchcase(prefix + branch, pattern) for pattern in patterns):
             candidates.append(branch)
+    if gone_branches.feeds(command, commands[:index]):
+        candidates = sorted(gone_branches.possible(here.root).intersection(candidates))
     if by_branch:  # it spares those that are checked out
         checked_out = _checked_out(scene, here)
         candidates = [branch for branch in candidates if branch not in checked_out]

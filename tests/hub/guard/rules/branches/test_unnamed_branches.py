@@ -32,7 +32,7 @@ def agent(box, repo):
 
 
 def test_it_is_refused_only_if_somebody_else_may_lose_a_commit(box, repo, agent):
-    sh(box, repo, "git branch fix/twin fix/task")
+    sh(box, repo, "git branch fix/twin fix/task; git branch -u main fix/task; git branch -u main fix/twin")
     for line in UNNAMED:
         outcome = agent.dry_run(line)
         assert outcome.decision == "deny", line
@@ -66,3 +66,23 @@ def test_cleaning_up_ones_own_branches_asks_nothing(agent):
         "while read b; do git branch -D $b; done < <(git branch --merged | ./pick)",
     ):
         assert verdicts(agent, line) == ["allow"], line
+
+
+def test_a_branch_without_an_upstream_cannot_be_gone(agent):
+    listing = "git fetch -p && git branch -vv"
+    for line in (
+        *UNNAMED[:2],
+        f"{listing} | awk '/: gone]/{{print $1}}' | xargs -r git branch -D",
+        "git fetch -p; git for-each-ref --format='%(refname:short) %(upstream:track)' refs/heads"
+        """ | awk '$2 == "[gone]" {print $1}' | xargs git branch -D""",
+    ):
+        assert verdicts(agent, line) == ["allow"], line
+    for selection in (
+        "grep -v gone",
+        "grep '[gone]'",
+        "grep -E 'fix|gone'",
+        "awk '!/gone/{print $1}'",
+        "grep gone | ./x",
+    ):
+        assert verdicts(agent, f"{listing} | {selection} | xargs git branch -D") == ["deny"], selection
+    assert verdicts(agent, "git fetch -p; git branch -D $(git branch -vv | grep gone) $OTHER") == ["deny"]

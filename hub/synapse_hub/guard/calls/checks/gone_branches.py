@@ -1,0 +1,42 @@
+"""Recognise ``git branch -vv | grep gone | …``, which can only name a branch that has an upstream."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from synapse_hub.guard.shell.files.programs import git_verb
+from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.guard.shell.output import checkout_state
+
+_TEXT_FILTERS = ("grep", "egrep", "awk", "cut", "sed", "tr", "sort", "uniq", "head", "tail", "xargs", "read", "echo")
+# A pattern that cannot match without the word: it has no alternative, and no open bracket expression.
+_GONE = r"(?:[\w :.*]|\\[\[/])*gone(?:\\?\])?\$?"
+_GREP = re.compile(rf"(?:-[EFwe]+ )*(?:(?:\\\[)?\w+/)?{_GONE}|-F \[gone\]")
+_AWK = re.compile(rf'\s*(?:(?:\$\d\s*~\s*)?/{_GONE}/|\$\d\s*==\s*"\[gone\]")\s*\{{\s*print\s+\$\d;?\s*\}}\s*')
+
+
+def feeds(command: Command, earlier: Sequence[Command]) -> bool:
+    """Do the command's unknown words come from one listing of branches, filtered for the word ``gone``?"""
+    sources = [source for source in earlier if command.is_fed_by(source) and source.words]
+    listings = [git_verb(source) for source in sources if source.program not in _TEXT_FILTERS]
+    has_other_names = command.words.count(None) > 1
+    return listings in (["branch"], ["for-each-ref"]) and not has_other_names and any(map(_selects_gone, sources))
+
+
+def possible(root: str) -> set[str]:
+    """Name the branches whose line may have that word after a fetch. Raises: CheckoutError."""
+    names = set()
+    for branch in checkout_state.branches(root, {}, tracks=False, order="refname"):
+        if branch.upstream or any("gone" in field for field in branch):
+            names.add(branch.name)
+    return names
+
+
+def _selects_gone(command: Command) -> bool:
+    match command.program, command.words[1:]:
+        case "awk", [str(script)]:
+            return bool(_AWK.fullmatch(script))
+        case "grep" | "egrep", words if None not in words:
+            return bool(_GREP.fullmatch(" ".join(map(str, words))))
+    return False
