@@ -211,3 +211,15 @@ def test_simultaneous_edits_of_any_file_lose_nothing_if_all_are_shared(box, pair
             assert bool(agent.begin("Edit", given).refusal) == (other is not agent)
             agent.end()
             agent.event("PostToolBatch")
+
+
+def test_an_ignored_scratch_file_is_free_once_its_writer_has_committed_and_is_idle(box, pair):
+    one, two = pair
+    box.write(".git/info/exclude", "message.txt\n")
+    one.event("UserPromptSubmit", prompt="mend a")
+    one.write("src/a.py")
+    one.write("message.txt", "Mend a\n")
+    one.event("Stop")
+    assert two.write("message.txt", "Mend b\n", check=False).refusal
+    one.play_turn("commit it", ["git commit -qF message.txt src/a.py"])
+    assert two.write("message.txt", "Mend b\n", check=False).ok
