@@ -19,8 +19,8 @@ from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.model import activity, set_aside, state
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.stages.people import people_still_in
 from synapse_git.landing.tidy import removal, tidying
+from synapse_git.landing.tidy.occupants import people_still_in
 from synapse_git.landing.tidy.removal import Verdict
 from synapse_git.repo import git, guard_settings, mainlines, partial_clones
 

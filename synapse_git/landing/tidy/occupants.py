@@ -1,0 +1,30 @@
+"""Find who still needs a worktree that `tidy` would remove."""
+
+from __future__ import annotations
+
+from synapse_git.agents import agent_tasks
+from synapse_git.agents.known_actors import KnownActors
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.stages.people import people_in
+
+
+def people_still_in(invocation: Invocation, root: str) -> list[str]:
+    """List `people_in`, without the sessions that have only visited the worktree and are done there.
+
+    A visitor is done when that turn is over, or when it runs `tidy` itself.
+    """
+    caller = invocation.caller
+    names = people_in(invocation, root)
+    away: dict[str, float] = {}
+    if names and (tree := invocation.checkout_at(root).tree()):
+        for worktree in caller.query("/v2/worktrees", worktree=tree).document["worktrees"]:
+            away |= worktree.get("away", {})
+
+    def has_left(name: str) -> bool:
+        session = KnownActors(caller.hub).get(name)
+        task = agent_tasks.of(caller.hub, name)
+        if name not in away or session is None or task is None or root in session.places[:1]:
+            return False
+        return name == caller.agent or not task.working or away[name] < task.turn_start
+
+    return [name for name in names if not has_left(name)]
