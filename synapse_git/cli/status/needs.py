@@ -14,6 +14,7 @@ from synapse_git.cli.common import columns
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.status.worktrees import Worktree
 from synapse_git.client import hub_client
+from synapse_git.client.hub_actors import HubActors
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, colleague_messages, needs_you, side_by_side, wait_items, worktree_rows
 from synapse_git.views.branch_states import BranchState
@@ -51,7 +52,7 @@ def find(
     for worktree in worktrees:
         if worktree.listed and worktree.repository:
             places[worktree.listed.worktree] = (worktree.repository, worktree.root)
-    stored += wait_items.stuck(context.hub, waits, places, reader)
+    stored += wait_items.stuck(context.hub, HubActors(context.hub), waits, places, reader)
     return needs_you.find(context.hub, repositories, stored, conflicts, reader, waits)
 
 

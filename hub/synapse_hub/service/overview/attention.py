@@ -10,6 +10,7 @@ from functools import partial
 from itertools import chain
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
+from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import files, layout
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.landing.model import activity, results
@@ -40,7 +41,10 @@ class Attention:
     Belongs to the event loop. It reads disks in one thread at a time, so one that hangs leaves the list stale.
     """
 
-    def __init__(self, hub: Hub, checkouts: CheckoutMemory, waiters: Waiters) -> None:
+    def __init__(
+        self, hub: Hub, checkouts: CheckoutMemory, waiters: Waiters, actors: Callable[[], KnownActors]
+    ) -> None:
+        self._actors = actors
         self._waiters = waiters
         self._hub = hub
         self._person = agent_names.person(os.environ)
@@ -123,7 +127,7 @@ class Attention:
         worktrees = {root: repository for repository, root in places.values()}
         sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}
         backlogs = self._backlogs.get(sources, at_once=at_once)
-        found = chain(messages, wait_items.stuck(os.environ, waits, places, reader), *backlogs.values())
+        found = chain(messages, wait_items.stuck(os.environ, self._actors(), waits, places, reader), *backlogs.values())
         return needs_you.find(os.environ, worktrees, found, conflicts, reader, waits)
 
     def _source(self, repository: str, reader: Reader) -> Source[list[Item]]:

@@ -74,7 +74,7 @@ class Overview:
         self._changes = changes
         self._journal_path = journal_path
         self._day = Day(agent_names.person(os.environ))
-        self.attention = Attention(hub, checkouts, waiters)
+        self.attention = Attention(hub, checkouts, waiters, actors)
         self._spelling = ViewSpelling()
         self._turn = asyncio.Lock()
         self._pause_until = 0.0
