@@ -46,6 +46,8 @@ class Claim(Scope, Task):
     origin: NotRequired[str]
     # Only in a claim that another machine has reported.
     host: NotRequired[str]
+    # The team's owner, if it has not answered since this hub started. Then ``checkpoint`` is unknown.
+    unconfirmed_by: NotRequired[str]
 
 
 class ClaimReply(Claim):

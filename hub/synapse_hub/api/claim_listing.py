@@ -37,10 +37,13 @@ async def claims(services: Services, request: Request) -> Response:
     elsewhere = () if requests.peer(request) else services.claims.forwarded()
     found = {claim.key: claim for claim in chain(elsewhere, granted) if claim.key > after and _matches(claim, wanted)}
     page = heapq.nsmallest(most + 1, found)
-    documents = [found[key].document() | {"hub_id": _granted_by(services, key)} for key in page[:most]]
+    documents = [services.claims.document(found[key]) | {"hub_id": _granted_by(services, key)} for key in page[:most]]
     following = write_cursor(page[most - 1]) if len(page) > most else None
+    asked = wanted.get("namespace", ""), wanted.get("task_id", "")
     listing = {"claims": documents, "next": following}
-    if state.retained((wanted.get("namespace", ""), wanted.get("task_id", ""))) is not None:
+    if silent := services.claims.silent_owner(asked):
+        listing["unconfirmed_by"] = silent
+    if state.retained(asked) is not None:
         return responses.document(listing | {"checkpoint_kept": True}, state.seq, now)
     return responses.document(listing, state.seq, now)
 

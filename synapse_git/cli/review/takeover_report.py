@@ -67,7 +67,10 @@ def _show_unfinished(context: Context, name: str, answer: Mapping[str, Any]) -> 
 
 
 def _show_checkpoint(task: Claim) -> None:
-    if task["checkpoint"] is not None:
+    if owner := task.get("unconfirmed_by"):
+        show = f"synapse-git checkpoint --show -t {texts.shell(task['task_id'])}"
+        output.result(f"  It may have a checkpoint. Read it when {texts.said(owner)} can be reached again: {show}")
+    elif task["checkpoint"] is not None:
         output.result(f"  Its checkpoint: {_quoted(task['checkpoint'])}")
 
 

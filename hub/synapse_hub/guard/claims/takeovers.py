@@ -127,10 +127,10 @@ class Takeovers:
             self._loop.wait(self._claims.hand_over(claim, successor))
             now_held = {held.key: held for held in self._claims.owned(successor)}
             if claim.key in now_held:
-                moved.append(now_held[claim.key].document())
+                moved.append(self._claims.document(now_held[claim.key]))
             else:
                 self._loop.wait(self._claims.end_all([claim]))
-                freed.append(claim.document())
+                freed.append(self._claims.document(claim))
         return moved, freed
 
     def _expired(self, name: str) -> list[str]:

@@ -147,6 +147,22 @@ class MachineClaims:
                 found.append(claim)
         return found
 
+    def silent_owner(self, key: TaskKey) -> str:
+        """Name the team's owner if it has said nothing about this task since this process started; else ''.
+
+        Until then, a record lacks the task's checkpoint, and a task without a record may be held too.
+        """
+        granting = self._team.resolve(key[0])
+        is_known = granting.kind != "remote" or self._leases.of(granting.owner).knows(key)
+        return "" if is_known else granting.owner
+
+    def document(self, claim: Claim) -> dict[str, Any]:
+        """Write a claim for a client, with its `silent_owner` if it has one."""
+        document = claim.document()
+        if silent := self.silent_owner(claim.key):
+            return document | {"unconfirmed_by": silent}
+        return document
+
     def _own_in(self, tree: TreeKey) -> list[Claim]:
         """List this machine's live claims in a tree. It goes by agent, since members may hold thousands there."""
         state, now, names = self.state(), self._hub.now(), self._team.names
@@ -301,8 +317,7 @@ class MachineClaims:
         granting = self._team.resolve(claim.namespace)
         if granting.refusal:
             return granting.refusal.reason
-        # After a restart, the record does not say whether the task has a checkpoint.
-        is_known = granting.kind != "remote" or self._leases.of(granting.owner).knows(claim.key)
+        is_known = not self.silent_owner(claim.key)
         verb, command = _next_step(record, keeps_checkpoint=claim.checkpoint is not None or not is_known)
         if granting.kind == "remote":
             request = ForwardedRequest(verb, msgspec.json.encode(command), command, f"uid:{os.geteuid()}")
