@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 
 import click
 
 from synapse_git.base import repo_paths
-from synapse_git.base.errors import SynapseError, UsageError
+from synapse_git.base.errors import CheckoutError, HubUnreachable, SynapseError, UsageError
 from synapse_git.cli.admin import install
 from synapse_git.cli.admin.team.common import (
     TIMEOUT_S,
@@ -46,14 +47,24 @@ def join(context: Context, convert: bool, **options: str | None) -> None:
     body = given(options) | {"token": _read_token()}
     if convert:
         body |= conversion(context)
-    reply = context.command("/v2/team/join", body, patience_s=TIMEOUT_S)
+    try:
+        reply = context.command("/v2/team/join", body, patience_s=TIMEOUT_S)
+    except HubUnreachable:
+        with suppress(CheckoutError):  # the hub may have joined, and still be moving claims
+            if (here := context.checkout_if_any) and here.owned_elsewhere():
+                _guard(context, here)
+        raise
     joined = decode(reply.document, Joined)
     summary = f"Joined {joined.namespace} as {joined.id}. Its owner is {joined.owner}."
     context.answer(reply.body, f"{summary}\n{describe_edits(joined.edits, joined.exclusion)}")
     note_converted(joined.namespace, joined.converted)
-    if here := register_current(context, joined.namespace):
-        _guard(context, here)
-    elif context.checkout_if_any is None and not context.json and not options["listen"]:  # a server needs no clone
+    here = context.checkout_if_any
+    # The hooks come first: registering moves claims to the owner, which can time out.
+    with suppress(CheckoutError):  # `register_current` reports it
+        if here and here.namespace() == joined.namespace:
+            _guard(context, here)
+    register_current(context, joined.namespace)
+    if here is None and not context.json and not options["listen"]:  # a server needs no clone
         output.message("note: this directory is not in a repository. Type in your clone: synapse-git install")
 
 
@@ -74,7 +85,10 @@ def _guard(context: Context, here: Checkout) -> None:
         install.check_it_stays(context.env)
         report = install.guard_repository(context, here)
     except (SynapseError, OSError) as error:
-        output.message(f"warning: commits here are not checked: {error}\nThen type: synapse-git install")
+        if worktree_setup.hooks(here.root, context.env).active:
+            output.message(f"warning: the Git hooks are installed, but: {error}\nThen type: synapse-git install")
+        else:
+            output.message(f"warning: commits here are not checked: {error}\nThen type: synapse-git install")
         return
     for note in install.stranded_hooks(report):
         output.message(note)
