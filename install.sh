@@ -297,27 +297,13 @@ hint_at_path() {
 
 # What could not be found, in a repository that was moved for example, passes everything once the program is gone.
 take_guards_off() {
-    if [ ! -e "$state/journal.db" ]; then by_hand; return; fi
-    (cd / && "$program" status --json) 2>/dev/null </dev/null | "$environment/bin/python" -I -c '
-import json, os, subprocess, sys
-for tree in json.loads(sys.stdin.read() or "{}").get("worktrees", []):
-    root = tree["root"]
-    if "guard" in tree["layers"] and isinstance(root, str) and os.path.isdir(root):
-        for name in tree.get("tools", []):
-            agents = [sys.argv[1], "-C", root, "agents", "uninstall", name]
-            subprocess.run(agents, stdin=subprocess.DEVNULL, capture_output=True)
-        done = subprocess.run([sys.argv[1], "-C", root, "uninstall"], stdin=subprocess.DEVNULL, capture_output=True)
-        print("•", "could NOT take" if done.returncode else "took", "the guard out of", root)' "$program" || true
-    # This finds agents' settings that a variable has moved, too.
-    (cd / && "$program" uninstall --all) 2>/dev/null </dev/null | grep 'claude plugin uninstall' || true
-}
-
-# The coding agents that the installed release supports, one a line.
-agent_names() {
-    (cd / && "$program" agents status --user --json) 2>/dev/null </dev/null | "$environment/bin/python" -I -c '
-import json, sys
-for agent in json.loads(sys.stdin.read() or "{}").get("agents", []):
-    print(agent["name"])' || true
+    if [ ! -e "$state/journal.db" ]; then by_hand; fi
+    step "running synapse-git uninstall --all"
+    is_complete=yes
+    (cd / && "$program" uninstall --all) >"$log" 2>&1 </dev/null || is_complete=
+    sed 's/^/      /' "$log"
+    if [ -z "$is_complete" ]; then step "could NOT remove all hooks. Those that are left allow everything"; fi
+    step "if you need one of those commands, run ./install.sh again: claims and teams are kept"
 }
 
 # What knows where the guards are is gone already.
@@ -347,11 +333,8 @@ uninstall_program() {
     if [ -x "$program" ]; then
         rm -f "$state/setup/on.json"
         take_guards_off
-        for name in $(agent_names); do
-            (cd / && "$program" agents uninstall "$name" --user) >/dev/null 2>&1 </dev/null || true
-        done
         remove_service
-        "$program" hub stop >/dev/null 2>&1 </dev/null || true
+        if "$program" hub stop >/dev/null 2>&1 </dev/null; then step "stopped the hub"; fi
     elif [ ! -e "$note" ] && { [ -d "$state" ] || [ -d "$environment" ]; }; then
         by_hand
     fi

@@ -115,7 +115,7 @@ def test_a_life_from_install_to_uninstall(newcomer: Box, dependencies: str) -> N
     unit = _with_service(newcomer, program)
     gone = newcomer.done("./install.sh", "--uninstall")
     assert not unit.exists()
-    assert f"took the guard out of {repo}" in gone
+    assert f"uninstalled in {repo}" in gone
     newcomer.done("git", "commit", "-qm", "free again", "--allow-empty", cwd=repo)
     left = newcomer.git("commit", "-qm", "unchecked", "--allow-empty", cwd=moved)
     assert left.code == 0
@@ -159,7 +159,7 @@ def test_completion_files_that_are_not_ours_outlive_install_and_uninstall(newcom
         assert file.read_text() == text and f"kept {file}," in told
 
     newcomer.stop_hub()
-    shutil.rmtree(newcomer.state, ignore_errors=True)  # or `uninstall --all` would do the script's job
+    shutil.rmtree(newcomer.state, ignore_errors=True)
     assert "could NOT" not in newcomer.done("./install.sh", "--uninstall")
     assert not page.exists() and linked.is_symlink()
     assert {file: file.read_text() for file in before} == before

@@ -15,7 +15,7 @@ from synapse_git.base import files, hub_process, repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.cli.admin import help_files
 from synapse_git.cli.admin.install import in_submodules_too, other_sides, places, stranded_hooks
-from synapse_git.cli.common import output, worktree_setup
+from synapse_git.cli.common import other_hosts, output, worktree_setup
 from synapse_git.cli.common.command import command, run_program
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
@@ -55,8 +55,10 @@ def uninstall(context: Context, everywhere: bool) -> int:
 def _uninstall_everywhere(context: Context) -> int:
     """One failure does not stop the rest. The agents come first, so that none of them installs the guard again."""
     setup_scope.switch(context.env, on=False)
-    roots = _guarded_roots(context)
+    roots, hub_failure = _guarded_roots(context)
     agents, failed = agent_hooks.uninstall_everywhere(roots, context.env)
+    if hub_failure:
+        failed.append(f"the guard in other repositories, which only the hub can list: {hub_failure}")
     waiting_hooks.dismiss(context.hub)
     lines = [f"{report['name']}: hooks removed from {repo_paths.show(report['file'])}" for report in agents]
     repositories = []
@@ -87,9 +89,27 @@ def _uninstall_everywhere(context: Context) -> int:
         lines.append(f"Only Claude Code can remove our plugin. If you installed it: claude plugin uninstall {plugin}")
     document = {"agents": agents, "repositories": repositories, "failed": failed, "plugin": plugin}
     context.answer(document, "\n".join(lines) or "there were no hooks of ours: nothing to do")
-    if not context.json:  # it has just answered us
+    if hub_failure:
+        return hub_failure.exit_status
+    if not context.json:
         output.message("note: the hub still runs, with its claims and teams. To stop it: synapse-git hub stop")
+        with suppress(SynapseError):  # the note above has mentioned teams
+            _warn_of_teams(context)
     return EXIT_REFUSED if failed else 0
+
+
+def _warn_of_teams(context: Context) -> None:
+    """Say what becomes of this machine's teams without its hub. Raises: SynapseError."""
+    status = other_hosts.team_status(context)
+    for team in status.namespaces:
+        if team.owner != status.id:
+            leave = f"synapse-git team leave {texts.shell_operand(team.namespace)}"
+            output.message(f"note: this machine is still in the team {team.namespace}. To end its claims: {leave}")
+        elif team.members:
+            output.message(
+                f"warning: this machine owns the team {team.namespace}. While its hub is stopped, these members get "
+                f"no claims: {output.listed(team.members)}. To choose another owner: synapse-git team transfer --help"
+            )
 
 
 def _delete_prompts(env: Mapping[str, str]) -> bool:
@@ -101,13 +121,17 @@ def _delete_prompts(env: Mapping[str, str]) -> bool:
     return bool(existing)
 
 
-def _guarded_roots(context: Context) -> list[str]:
-    """Those that the hub knows, and the current one. Raises: SynapseError."""
-    known = hub_client.query(context.env, "/v2/worktrees").document["worktrees"]
+def _guarded_roots(context: Context) -> tuple[list[str], SynapseError | None]:
+    """List those that the hub knows, and the current one. Also returns the error if the hub does not answer."""
+    known, failure = [], None
+    try:
+        known = hub_client.query(context.env, "/v2/worktrees").document["worktrees"]
+    except SynapseError as error:
+        failure = error
     roots = [repo_paths.from_wire(entry["root"]) for entry in known if worktree_setup.GUARD in entry["layers"]]
     here = context.checkout_if_any
     roots += [here.outer.root] if here and here.outer.installed() else []
-    return [root for root in dict.fromkeys(roots) if os.path.lexists(f"{root}/.git")]
+    return [root for root in dict.fromkeys(roots) if os.path.lexists(f"{root}/.git")], failure
 
 
 def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
