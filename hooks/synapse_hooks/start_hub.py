@@ -26,6 +26,7 @@ from synapse_git.base.constants import (
     HOOK_START_DEADLINE_SECONDS,
     MAX_HOOK_PAYLOAD_BYTES,
     MAX_NOTE_BYTES,
+    RESTART_HUB,
 )
 from synapse_git.base.errors import AnotherHub, HubUnreachable, Refused, SynapseError
 from synapse_git.base.hub_start import HubBusy
@@ -219,7 +220,7 @@ def _without_hub(hook: str, pid: str, why: str, here: Checkout, env: Mapping[str
             return f"no\nsynapse-git: {why}\nThe unchecked change cannot be recorded: {error}"
         return f"ok\nsynapse-git: {why}\nThis change is allowed unchecked, and is recorded in {path}"
     meeting_place = hub_process.pipes_dir(hub_process.state_dir(env))
-    help_ = "If the hub hangs: synapse-git hub stop    To diagnose: synapse-git doctor"
+    help_ = f"If the hub hangs: {RESTART_HUB}    To diagnose: synapse-git doctor"
     if os.path.isdir(meeting_place) and not os.access(meeting_place, os.W_OK):
         help_ = (
             f"This shell may not write to {meeting_place}, so it cannot start a hub either. If it runs in a sandbox, "

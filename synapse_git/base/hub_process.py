@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from synapse_git import __version__
 from synapse_git.base import deadlines, files, processes, trusted_programs
-from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_SOCKET_PATH_BYTES
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_SOCKET_PATH_BYTES, RESTART_HUB
 from synapse_git.base.errors import HubUnreachable
 
 if TYPE_CHECKING:
@@ -177,7 +177,7 @@ def check_socket(path: str) -> None:
     if found.st_uid != os.geteuid():
         raise HubUnreachable(f"{path} belongs to uid {found.st_uid}, not to you; not using it")
     if found.st_mode & 0o077:
-        raise HubUnreachable(f"{path} is open to other users; not using it. Restart the hub: synapse-git hub stop")
+        raise HubUnreachable(f"{path} is open to other users; not using it. Restart the hub: {RESTART_HUB}")
 
 
 def peer(sock: Any) -> tuple[int, int]:

@@ -14,6 +14,7 @@ from urllib.parse import quote
 import msgspec
 
 from synapse_git.base import files, hub_process, texts
+from synapse_git.base.constants import RESTART_HUB
 from synapse_git.repo import checkout
 from synapse_hub import hub_config
 from synapse_hub.core.claim import peer_of
@@ -70,7 +71,7 @@ def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> 
         return Ownership("local")
     last = f"hub.toml names no owner any more. The last one was {known.owner}" if known else "hub.toml names no owner"
     if problem:
-        fix = "Then restart the hub: synapse-git hub stop"
+        fix = f"Then restart the hub: {RESTART_HUB}"
     elif known:
         fix = (
             "Restore hub.toml, or use `team join` or `team init` again. "

@@ -100,5 +100,5 @@ class RollbackCheck:
             f"the journal of {me} was put back to an older state: {peer} heard of its event {seq}, "
             "which it does not hold. It has forgotten what it granted since, so it grants nothing in a team",
             "synapse-git hub stop; then put the newest copy of the state directory back, whole, or go on from what "
-            "is there: synapse-git hub import",
+            "is there: synapse-git hub import. Afterwards: synapse-git hub start",
         )

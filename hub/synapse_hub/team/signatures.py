@@ -21,6 +21,7 @@ from synapse_git.base.constants import (
     DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS,
     DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS,
     MAX_REMEMBERED_NONCES,
+    RESTART_HUB,
 )
 from synapse_git.base.texts import span
 from synapse_hub.core.refusals import Refusal
@@ -41,7 +42,7 @@ _JOIN_AGAIN = (
 )
 _TRY_AGAIN = (
     "Try again. If that does not help, set the clocks of both machines right (timedatectl), and restart the hub that "
-    "refuses: synapse-git hub stop, there"
+    f"refuses: {RESTART_HUB}, there"
 )
 
 

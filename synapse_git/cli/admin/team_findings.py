@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from synapse_git.base import texts
+from synapse_git.base.constants import RESTART_HUB
 from synapse_git.cli.admin.finding import Finding
 from synapse_git.cli.admin.team.common import describe_listener, init_command
 from synapse_git.cli.common.context import Context
@@ -14,7 +15,7 @@ from synapse_git.views.replies.teams import NamespaceStatus, TeamStatus
 def unread_settings(context: Context) -> Iterator[Finding]:
     """A finding if ``hub.toml`` was edited while the hub ran."""
     if what := context.query("/v2/health").document.get("team_unread"):
-        yield Finding(False, what, "synapse-git hub stop && synapse-git hub start")
+        yield Finding(False, what, RESTART_HUB)
 
 
 def owns_a_team(status: TeamStatus) -> bool:

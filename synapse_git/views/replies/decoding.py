@@ -6,6 +6,7 @@ from typing import TypeVar
 
 import msgspec
 
+from synapse_git.base.constants import RESTART_HUB
 from synapse_git.base.errors import HubUnreachable
 
 T = TypeVar("T")
@@ -17,5 +18,5 @@ def decode(document: object, kind: type[T]) -> T:
         return msgspec.convert(document, kind)
     except msgspec.ValidationError as error:
         raise HubUnreachable(
-            f"the hub's reply cannot be read: {error}. To replace the hub with this version's: synapse-git hub stop"
+            f"the hub's reply cannot be read: {error}. To replace the hub with this version's: {RESTART_HUB}"
         ) from error

@@ -139,7 +139,7 @@ def test_a_hub_that_hangs_is_to_be_stopped(repo: Path, box: Box) -> None:
     told = box.synapse("doctor")
     os.kill(pid, signal.SIGCONT)
     assert told.code == 1
-    assert f"synapse-git hub stop    This kills the hung hub (pid {pid})" in told.out
+    assert f"synapse-git hub stop && synapse-git hub start    This kills the hung hub (pid {pid})" in told.out
 
 
 def test_no_hub_is_the_first_thing_to_mend(alone: Box) -> None:

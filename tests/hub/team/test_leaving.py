@@ -66,7 +66,8 @@ def test_no_change_of_the_team_overwrites_a_broken_file(team: tuple[Host, Host],
             host.stop_hub()
         for words in commands:
             refused = host.synapse("team", *words)
-            assert refused.code != 0 and "Fix the file" in refused.err and "hub stop" in refused.err, refused.text
+            assert refused.code != 0 and "Fix the file" in refused.err, refused.text
+            assert "synapse-git hub stop && synapse-git hub start" in refused.err
         assert join(b, url, token).code != 0
         assert file.read_text() == sound + "[[["
         file.write_text(sound)
@@ -90,3 +91,10 @@ def test_who_is_removed_while_off_holds_nothing_and_is_told(team: tuple[Host, Ho
     b.stop_hub()
     assert b.synapse("status", "--json").json()["claims"] == []
     assert b.synapse("inbox", agent="ben").out.count(lost) == 1
+
+
+def test_uninstalling_says_what_becomes_of_the_team(team: tuple[Host, Host]) -> None:
+    a, b = team
+    assert f"synapse-git team leave {NAMESPACE}" in b.synapse("uninstall", "--all").err
+    warning = a.synapse("uninstall", "--all").err
+    assert f"owns the team {NAMESPACE}" in warning and "no claims: b." in warning

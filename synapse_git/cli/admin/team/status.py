@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from synapse_git.base import texts
+from synapse_git.base.constants import RESTART_HUB
 from synapse_git.base.errors import EXIT_REFUSED
 from synapse_git.cli.admin.team.common import describe_edits, describe_listener, init_command
 from synapse_git.cli.common import other_hosts, output
@@ -27,7 +28,7 @@ def status(context: Context) -> int:
         output.structure(reply.body)
     elif found.broken:
         output.result(found.broken)
-        output.result("Until then no team works on this machine. Afterwards, restart the hub: synapse-git hub stop")
+        output.result(f"Until then no team works on this machine. Afterwards, restart the hub: {RESTART_HUB}")
     else:
         _show(found)
     return EXIT_REFUSED if found.broken else 0
