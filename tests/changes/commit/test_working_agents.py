@@ -38,8 +38,8 @@ def test_changes_that_need_each_other_are_committed_after_the_advised_handoff(bo
     two.edit("m.py", "z = 3", "def b(): a()")
     joint = two.run("synapse-git commit -m x --of claude-1 --of claude-2", check=False).refusal
     single = two.run("synapse-git commit -m x", check=False).result.err
-    handoff = re.search("ask claude-1 to run `(.*?)`", single)[1]
-    assert handoff in joint
+    handoff = re.search("ask claude-1 to run `(.*?)`", joint)[1]
+    assert "check --wait" in single and "handoff" not in single
     assert "m.py, requirements.txt" in one.run(handoff).result.out
     assert "m.py, requirements.txt" in two.run("synapse-git commit -m x").told
     assert box.done("git", "status", "--porcelain") == ""

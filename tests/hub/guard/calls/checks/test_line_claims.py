@@ -95,11 +95,11 @@ def test_an_agent_is_not_told_to_wait_for_the_commit_of_an_idle_one(box, pair):
     one, two = pair
     one.write("src/new.py", "def new():\n    pass\n")
     two.edit("src/new.py", "    pass\n", "    log()\n    pass\n")
-    assert "Wait until" in two.run("synapse-git commit -m two", check=False).result.err
+    assert "check --wait" in two.run("synapse-git commit -m two", check=False).result.err
     one.event("Stop")
     refusal = two.run("synapse-git commit -m two", check=False).result.err
     assert (
-        "claude-1 is idle" in refusal and "asks the user, to commit all together" in refusal and "Wait" not in refusal
+        "claude-1 is idle" in refusal and "asks the user, to commit all together" in refusal and "--wait" not in refusal
     )
 
 
