@@ -129,7 +129,7 @@ def _on_shared_files(context: Context, work: Work, parts: Sequence[Part], chosen
     """Say in one line what stays uncommitted, and in another what of others had to go in."""
 
     def others_in(some: Sequence[Part]) -> str:
-        writers, content = NOBODY, b"\n" + (part.blob.content or b"")
+        writers = NOBODY
         for part in some:
             writers |= part.file.others(chosen) | adjustments.renames_left_out(part, chosen)
         return _called(context, writers) or "later turns"
@@ -149,6 +149,7 @@ def _on_shared_files(context: Context, work: Work, parts: Sequence[Part], chosen
 
 def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
     writers = NOBODY
+    content = b"\n" + (part.blob.content or b"")
     for line, touch_up in line_owners.touch_ups(part.file.owned.lines or ()):
         # A file that goes in as a turn left it has none of the later ones.
         is_committed = b"\n" + line.text.rstrip(b",\r\n") in content
