@@ -27,17 +27,18 @@ def interrupted(*arguments):
     return result
 setattr(owner, name, interrupted)
 if not watched:
-    watchdog.if_killed = lambda *_: contextlib.nullcontext()
+    watchdog.if_killed = lambda *_, **__: contextlib.nullcontext()
 sys.argv[1:] = ["land", "one"]
 sys.exit(main())
 """
 # Kills the landing that has started it, with its Git.
 KILL_TREE = """
-import psutil
+import contextlib, psutil
 me = psutil.Process()
 for process in [*me.parent().children(recursive=True), me.parent()]:
     if process != me:
-        process.kill()
+        with contextlib.suppress(psutil.NoSuchProcess):
+            process.kill()
 """
 STEPS = {
     "prepared": ("landing.destinations.head_update:HeadUpdate", "prepare"),
@@ -111,12 +112,13 @@ def test_after_a_power_cut_the_next_command_finishes_it_or_takes_it_back(project
     assert (lines(project), project.status()) == (MERGED, "## main\n M n")
 
 
-def test_the_next_command_unlocks_the_branch_if_git_was_killed_too(project, agent):
+@pytest.mark.parametrize(("watched", "next_command"), [("", "synapse-git status"), ("yes", "true")])
+def test_the_branch_is_unlocked_if_git_was_killed_too(project, agent, watched, next_command):
     killer = project.root.parent / "kill_tree.py"
     killer.write_text(KILL_TREE)
-    assert land_with(project, "prepared", f"exec {sys.executable} {killer}").code == -9
-    assert (project.root / ".git/refs/heads/main.lock").exists()
-    until(lambda: project.sh("synapse-git status") and not project.sh("find .git/refs -name '*.lock'"))
+    assert land_with(project, "prepared", f"exec {sys.executable} {killer}", watched).code == -9
+    assert watched or (project.root / ".git/refs/heads/main.lock").exists()
+    until(lambda: not project.sh(f"{next_command} >&2; ls .git .git/refs/heads | grep '[.]lock$' || true"))
     agent.run("git commit -qam mine")
 
 

@@ -37,7 +37,7 @@ def resolve(steps: Steps, root: str, *, is_attended: bool = True) -> str:
     """
     git_dir = checkout.at(root)
     try:
-        ref_locks.remove_abandoned(root)
+        ref_locks.remove_abandoned(root, 0.0 if is_attended else ref_locks.PATIENCE_S)
         journal = landing_journal.unfinished(git_dir)
         if journal is None:
             with work_merges.working_tree(root) as tree:

@@ -92,7 +92,7 @@ def run_post_merge(steps: Steps, main: Branch) -> list[str]:
 def _move_once(steps: Steps, main: Branch, new: str, edited: Sequence[str], message: str) -> bool:
     with ExitStack() as stack:
         tree = stack.enter_context(work_merges.working_tree(main.root))
-        stack.enter_context(watchdog.if_killed(half_moves.__name__, main.root))
+        stack.enter_context(watchdog.if_killed(half_moves.__name__, main.root, detached=True))
         update = stack.enter_context(head_update.started(steps, main, new, message))
         stack.enter_context(index.locked(tree, _LOCK_PATIENCE_S))
         if not main.is_checked_out_at(main.commit) or operations.unfinished(tree.git_dir):

@@ -7,14 +7,19 @@ With reftable, nothing ties a lock to a move, and it stays.
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from synapse_git.base import files
 from synapse_git.base.constants import LANDING_TRANSACTION
+from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
 from synapse_git.repo import checkout
 
+PATIENCE_S = 10.0
+
+_POLL_S = 0.1
 _FORMAT = Format(version=1, max_bytes=1 << 16)
 _MAX_REF_BYTES = 4096
 
@@ -22,6 +27,8 @@ _MAX_REF_BYTES = 4096
 @contextmanager
 def recorded(root: str, ref: str, new: str) -> Iterator[None]:
     """Record that Git moves ``ref`` to ``new`` during the block. Raises: CheckoutError, OSError."""
+    if not remove_abandoned(root, PATIENCE_S):  # a new record would make those locks permanent
+        raise CheckoutError("the branch is locked, and another Git command is still running")
     _FORMAT.write(f"{checkout.at(root)}/{LANDING_TRANSACTION}", {"ref": ref, "new": new}, sync=False)
     try:
         yield
@@ -30,11 +37,20 @@ def recorded(root: str, ref: str, new: str) -> Iterator[None]:
             remove_abandoned(root)  # Git alone may have been killed
 
 
-def remove_abandoned(root: str) -> None:
+def remove_abandoned(root: str, patience_s: float = 0.0) -> bool:
     """Remove the recorded move's locks and its record. The caller has the landing lock.
 
-    Raises: CheckoutError, OSError.
+    Returns False if a running Git may still hold them after ``patience_s``. Raises: CheckoutError, OSError.
     """
+    deadline = time.monotonic() + patience_s
+    while not _try_to_remove(root):
+        if time.monotonic() >= deadline:
+            return False
+        time.sleep(_POLL_S)
+    return True
+
+
+def _try_to_remove(root: str) -> bool:
     git_dir = checkout.at(root)
     record = f"{git_dir}/{LANDING_TRANSACTION}"
     match _FORMAT.read(record):
@@ -44,9 +60,10 @@ def remove_abandoned(root: str) -> None:
 
                 # Somebody's `git pull` may make the very same move. The record stays for a later attempt.
                 if git_locks.may_be_held(lock, checkout.shared(git_dir), root):
-                    return
+                    return False
                 files.remove(lock)
     files.remove(record)
+    return True
 
 
 def _matching_locks(git_dir: str, ref: str, new: str, began_at: float) -> list[str]:

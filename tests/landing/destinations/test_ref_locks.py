@@ -8,7 +8,6 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from synapse_git.landing.destinations import ref_locks
-from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -39,12 +38,8 @@ def test_the_locks_go_only_once_their_git_is_dead(project, new):
             git = running.enter_context(prepared_update(project, new))
         assert locks(project) == ["HEAD.lock", "main.lock"]
         git.kill()
-
-    def are_removed():
-        ref_locks.remove_abandoned(str(project.root))
-        return not locks(project)
-
-    until(are_removed)
+    assert ref_locks.remove_abandoned(str(project.root), patience_s=30)
+    assert not locks(project)
 
 
 def test_the_locks_of_another_move_stay(project, new):
