@@ -16,10 +16,9 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.landing import selection
 from synapse_git.landing.model import branches
 from synapse_git.landing.stages import work_merges
-from synapse_git.repo import git, mainlines, partial_clones, refs, remotes
+from synapse_git.repo import git, mainlines, refs, remotes
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts import merge_conflicts
-from synapse_hub.guard.rules.branches import rev_lists
+from synapse_hub.guard.rules.branches import line_conflicts, rev_lists
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.rules.model.facts import AtWork, Conflict, Fact, HeadMove, Update
 from synapse_hub.guard.rules.model.scene import Scene
@@ -93,16 +92,6 @@ def of_rebase(scene: Scene, here: Checkout, move: HeadMove, cleared: Collection[
     return replace(move, update=_update(scene, here, source, incoming_files(here, source), cleared))
 
 
-def foreseen_conflicts(here: Checkout, merge: Merges) -> tuple[str, ...]:
-    """List the files at which a merge or pick would stop. What a partial clone lacks counts as not fetched."""
-    try:
-        return merge_conflicts.predict(here.root, merge.verb, merge.revisions, merge.mainline)
-    except CheckoutError:
-        if merge.verb == "merge" and partial_clones.is_partial(here.common_dir):
-            return ()
-        raise
-
-
 def incoming_files(here: Checkout, source: str) -> frozenset[str]:
     """List the files that a merge of ``source`` changes."""
     return changed_files(here, f"HEAD...{source}")
@@ -158,7 +147,7 @@ def _update(scene: Scene, here: Checkout, source: str, incoming: frozenset[str],
     if incoming and not is_forward:
         # An error would leave the whole call unchecked, with its rebase or autostash. A conflict is reported later.
         with suppress(CheckoutError):
-            conflicts = merge_conflicts.predict(here.root, "merge", [source])
+            conflicts = line_conflicts.predict(scene, here, Merges("merge", (source,)))
         if _has_tracked_work(scene, here, *_ACTIVE):
             # Whoever's file makes a true merge fail, Git then resets all files and applies a stash of its own.
             uncommitted = _still_uncommitted(scene, here) - set(cleared)

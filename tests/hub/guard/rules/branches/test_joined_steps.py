@@ -46,6 +46,20 @@ LAST_STEPS = (
     "git checkout -B {branch}",
 )
 
+# Beside a working agent, which forbids a switch.
+EARLIER_MERGES = (
+    "git merge --no-edit {branch}",
+    "git merge --no-edit --no-ff {branch}",
+    "git merge --squash {branch} && git commit -m {new}",
+    "git cherry-pick {branch}",
+    "git pull --no-rebase --no-edit origin {branch}",
+)
+LAST_MERGES = (
+    "git merge --no-edit {branch}",
+    "git pull --no-rebase --no-edit origin {branch}",
+    "git cherry-pick {branch}",
+)
+
 
 def commit(name):
     return f"echo {name} >{name}.txt && git add {name}.txt && git commit -qm {name}"
@@ -140,3 +154,36 @@ def test_commits_are_safe_only_while_some_ref_of_the_line_has_them(box, repo):
         f"git -C {repo}-w merge yours && git branch -D yours",
     ):
         assert verdicts(agent, line) == ["allow"], line
+
+
+def make_rivals(box, repo):
+    """Make branches that each change one line of a list, and have another agent work beside the returned one."""
+    sh(box, repo, "seq 100 140 >list; git add list; git commit -qm list")
+    for name, line in (("one", 110), ("two", 110), ("three", 120), ("four", 120)):
+        box.done("git", "switch", "-qc", name, "main", cwd=repo)
+        box.write("list", (repo / "list").read_text().replace(str(line), name), cwd=repo)
+        box.done("git", "commit", "-qam", name, cwd=repo)
+    sh(box, repo, "git switch -q main; git config synapse.land.agents allow")
+    sh(box, repo, "git clone -q --bare . .git/remote; git remote add origin .git/remote; git fetch -q")
+    SimulatedAgent(box, repo).write("src/b.py")
+    return SimulatedAgent(box, repo)
+
+
+@pytest.mark.parametrize("seed", SEEDS[::2])
+def test_random_lines_that_end_with_a_merge_are_judged_like_separate_calls(box, repo, seed):
+    agent = make_rivals(box, repo)
+    chance = random.Random(seed)
+    merged = [chance.choice(["one", "two"]), chance.choice(["three", "four"])]
+    steps = [chance.choice(EARLIER_MERGES).format(branch=branch, new=f"with-{branch}") for branch in merged]
+    last_steps = [step.format(branch=branch) for step in LAST_MERGES for branch in ("one", "two")]
+    last_steps += [chance.choice(LAST_MERGES).format(branch=branch) for branch in ("three", "four")]
+    assert assert_same_verdicts(agent, " && ".join(steps), last_steps) == {"allow", "deny"}
+
+
+@pytest.mark.parametrize("commits", ["synapse-git commit -m own", "git add list && git commit -m own"])
+def test_a_commit_of_the_line_conflicts_by_its_lines_and_not_by_its_files(box, repo, commits):
+    agent = make_rivals(box, repo)
+    agent.edit("list", "110", "own")
+    for step in LAST_MERGES:
+        lines = [f"{commits} && {step.format(branch=branch)}" for branch in ("one", "three")]
+        assert verdicts(agent, *lines) == ["deny", "allow"], step
