@@ -44,6 +44,20 @@ def test_it_merges_without_tests_and_keeps_both_changelog_entries(behind):
     assert behind.outcome("@{u}")["status"] == "already"
 
 
+def test_a_pull_is_news_only_where_it_changes_an_agents_files_or_dependencies(behind):
+    writer, bystander = working(behind), working(behind)
+    writer.append("n")
+    bystander.write("other")
+    behind.sh("synapse-git land origin/main")
+    assert "has landed" in writer.run("true").told
+    assert "has landed" not in bystander.run("true").told
+    upstream(behind, "echo 1 >uv.lock")
+    behind.sh("synapse-git land origin/main")
+    assert "That changed uv.lock" in bystander.run("true").told
+    writer.exit()
+    bystander.exit()
+
+
 def test_a_pull_says_to_install_a_changed_lock_file_and_to_commit_work_in_its_way(behind):
     agent, neighbour = working(behind), working(behind)
     neighbour.write("theirs")

@@ -18,7 +18,7 @@ from synapse_git.landing.stages import combine, partial_checkout, partial_revert
 from synapse_git.landing.stages.checks import check_main
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Candidate
-from synapse_git.landing.stages.people import people_in, record_changes, tell, with_owners
+from synapse_git.landing.stages.people import affected_by_pull, people_in, record_changes, tell, with_owners
 from synapse_git.repo import checkout, mainlines
 
 
@@ -148,7 +148,11 @@ class LocalMain:
             merged = texts.few([*map(repo_paths.show, edited)], 30)
             text += f"\nAll uncommitted lines are kept. Read {merged} again before you write there."
         with suppress(SynapseError):  # it has landed, whatever fails now
-            tell(self._invocation, people_in(self._invocation, main.root), text)
+            if self._is_pull:
+                readers = affected_by_pull(self._invocation, main.root, candidate.changes, edited)
+            else:
+                readers = people_in(self._invocation, main.root)
+            tell(self._invocation, readers, text)
         if candidate.commit != branch.commit:
             text = f"{headline}\nIts worktree now has the changes of {main.shown} too."
             tell(self._invocation, candidate.people, text)
