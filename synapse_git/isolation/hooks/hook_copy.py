@@ -37,6 +37,10 @@ class Fix(NamedTuple):
     before: NewFile | None
     after: NewFile | None
 
+    @property
+    def empties_file(self) -> bool:
+        return bool(self.before and self.before.content.strip() and self.after and not self.after.content.strip())
+
 
 @contextmanager
 def prepared(here: Checkout, commit: StagedCommit, progress: Progress) -> Iterator[HookCopy]:
@@ -52,6 +56,7 @@ def prepared(here: Checkout, commit: StagedCommit, progress: Progress) -> Iterat
         finally:
             ignored.cancel()
         hook = hook_setup.install(here, copy.root, commit.env)
+        hook_setup.ignore(copy.root, copy.carried())
         # As in Git, the shell runs a script that has no `#!` line.
         command = launch.prepare(copy, ["/bin/sh", "-c", 'exec "$0"', hook], tree.root, commit.env)
         yield HookCopy(commit, tree_id, command)

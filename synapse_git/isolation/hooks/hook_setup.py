@@ -24,11 +24,14 @@ _UNSHARED_SETTINGS = re.compile(
     r"(include|includeif|extensions|synapse|index)\..*|hook\.synapse-git-.*"
     r"|core\.(repositoryformatversion|bare|worktree|hookspath|fsmonitor|splitindex|sparsecheckout.*)"
 )
-_MANAGER_FILES = re.compile(r"(.*/)?\.?(lefthook|lint-?staged|pre-commit|prek\.|husky|overcommit).*")
+_MANAGER_FILES = re.compile(r"(.*/)?\.?(lefthook|lint-?staged|pre-commit|prek\.|husky|overcommit|gitattributes$).*")
 
 
 def own_files(here: Checkout, paths: Iterable[str]) -> list[str]:
-    """Pick the scripts and settings of hooks. Without those, a hook manager passes and has checked nothing."""
+    """Pick the scripts and settings of hooks. Without those, a hook manager passes and has checked nothing.
+
+    Attributes count too: a hook's `git add` would otherwise bypass a filter that encrypts the file.
+    """
     root = os.path.realpath(here.root)
     folder = os.path.relpath(project_hooks.active_directory(here), root)
     script = os.path.relpath(os.path.realpath(project_hooks.script_for(here, "pre-commit")), root)
@@ -56,6 +59,16 @@ def install(here: Checkout, root: str, env: Mapping[str, str]) -> str:
     if in_copy != in_checkout or not os.access(hook, os.X_OK):
         raise CheckoutError("its script cannot run there")
     return hook
+
+
+def ignore(root: str, paths: Iterable[str]) -> None:
+    """Keep a hook from staging ``paths``, such as ``.env``. The commit may lack the rule for them. Raises: OSError."""
+    file = mirror.make_parents(root, ".git/info/exclude")
+    rules = [mirror.read(file)] if os.path.exists(file) else []
+    for path in paths:
+        escaped = re.sub(r"[\\*?\[ ]", r"\\\g<0>", path).replace("\n", "?")
+        rules.append(os.fsencode(f"/{escaped}"))
+    mirror.put_file(file, b"\n".join([*rules, b""]), 0o600)
 
 
 def _copy_over(source: str, target: str, relocation: Relocation) -> None:

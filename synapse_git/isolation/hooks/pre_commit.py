@@ -59,6 +59,10 @@ def _run_in(
     fixes = copy.fixes(staged)
     # A hook that fails for lack of build output may still write a report, which is no fix.
     fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
+    # A generator clears its output first, and a script may go on after its failure.
+    if cleared := [fix.path for fix in fixes if fix.empties_file or (status and not fix.after)]:
+        say(f"the pre-commit hook has emptied or deleted {_listed(cleared)} in a private copy, so it runs again here")
+        return None
     if status and not (fixed_parts and may_repeat):
         say("the pre-commit hook has failed in a private copy. It may need build output, so it runs again here")
         return None

@@ -139,3 +139,39 @@ def test_the_pre_commit_framework_hides_nothing_for_commit_msg_either(repo):
     repo.synapse(*COMMIT)
     assert (repo.box.home / "seen").read_text() == "by bob\n" * 2
     assert repo.status() == [" M a", " D gone"]
+
+
+def test_a_secret_that_only_an_uncommitted_rule_ignores_stays_out(repo):
+    repo.write("bob", ".gitignore", ".env\n")
+    repo.box.write(".env", "KEY=secret\n")
+    hook(repo, "git add -A")
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "--format=", "--name-only") == "a\n"
+
+
+@pytest.mark.parametrize("settings", ["lefthook-local.yml", ".config/lefthook-local.yml"])
+def test_a_check_in_ignored_settings_is_not_skipped(repo, settings):
+    repo.box.write(".git/info/exclude", "lefthook-local.yml\n")
+    repo.box.write(settings, "exit 1\n")
+    hook(repo, f"test ! -f {settings} || sh {settings}")
+    assert repo.box.synapse(*COMMIT).code == 1
+
+
+@pytest.mark.parametrize("generate", ["cat dist/api >b", "set -e; rm b; cp dist/api b"])
+def test_a_generator_that_lacks_build_output_destroys_no_file(repo, generate):
+    repo.box.write("dist/api", "generated\n")
+    repo.edit("ana", "b", "line 1\n", "by ana\n")
+    hook(repo, f"{generate}; git add b")
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "HEAD:b") == repo.read("b") == "generated\n"
+
+
+def test_a_hook_stages_through_a_filter_that_only_uncommitted_attributes_name(repo):
+    for direction in ("clean", "smudge"):
+        repo.git("config", f"filter.cipher.{direction}", "tr a-z n-za-m")
+    repo.write("bob", ".gitattributes", "key filter=cipher\n")
+    repo.write("ana", "key", "secret\n")
+    hook(repo, "git add key")
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "HEAD:key") == "frperg\n"
+    assert repo.status() == [" M a", "?? .gitattributes"]
