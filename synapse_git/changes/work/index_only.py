@@ -22,10 +22,14 @@ _LONGEST_CALL_S = 3600.0
 
 
 class IndexChange(NamedTuple):
-    """``mode``: in the index, 0 for a file that is no longer tracked. ``base``: as in `FileState`."""
+    """``mode``: in the index, 0 for a file that is no longer tracked. ``base``: as in `FileState`.
+
+    ``blob``: the id of an added file's staged version.
+    """
 
     mode: int
     base: str
+    blob: str = ""
 
 
 class _OpenCall(msgspec.Struct):
@@ -38,8 +42,11 @@ class _OpenCall(msgspec.Struct):
 
 
 class _Record(msgspec.Struct):
+    """``changes``: as they were then. Somebody else may stage another change of the same file."""
+
     agents: dict[bytes, str] = {}
     calls: list[_OpenCall] = []
+    changes: dict[bytes, IndexChange] = {}
 
 
 def begin_call(work: Work, agent: str, call_id: str) -> None:
@@ -55,7 +62,7 @@ def end_call(work: Work, agent: str, call_id: str) -> None:
 def by_agents(work: Work) -> dict[str, tuple[str, IndexChange]]:
     """List the changes that agents have staged, each with its agent. Raises: CheckoutError."""
     record = _read(work)
-    if record == _Record():
+    if not record.agents and not record.calls:
         return {}
     changes = _list_changes(work)
     agents = _agents_of(changes, record)
@@ -69,7 +76,7 @@ def _update(work: Work, agent: str, call_id: str, *, is_open: bool) -> None:
         calls = [call for call in record.calls if (call.agent, call.id) != (agent, call_id)]
         if is_open:
             calls.append(_OpenCall(agent, call_id, frozenset(changes), time.time()))
-        updated = _Record(_agents_of(changes, record), calls)
+        updated = _Record(_agents_of(changes, record), calls, changes)
         work.store.put_fact(_FACT, str(work.worktree), msgspec.msgpack.encode(updated))
 
 
@@ -78,7 +85,12 @@ def _agents_of(changes: dict[bytes, IndexChange], record: _Record) -> dict[bytes
     agents: dict[bytes, str] = {}
     for call in record.calls:
         agents |= dict.fromkeys(changes.keys() - call.earlier, call.agent)
-    return agents | {path: agent for path, agent in record.agents.items() if path in changes}
+    for path in changes.keys() & record.agents.keys():
+        agent = record.agents[path]
+        is_unchanged = changes[path] == record.changes.get(path, changes[path])
+        if is_unchanged or any(call.agent == agent for call in record.calls):
+            agents[path] = agent
+    return agents
 
 
 def _list_changes(work: Work) -> dict[bytes, IndexChange]:
@@ -92,7 +104,7 @@ def _list_changes(work: Work) -> dict[bytes, IndexChange]:
         if not os.path.lexists(tree.full(path)) or tree.is_beyond_link(path) or int(mode, 8) == GITLINK:
             continue
         if letter == "A":
-            added[path] = IndexChange(int(mode, 8), "")
+            added[path] = IndexChange(int(mode, 8), "", new_id)
         elif letter == "D" or (old_id == new_id and not work.records_modes):
             changes[name] = IndexChange(int(mode, 8), f"{old_mode} {old_id}")
     return changes | {repo_paths.to_bytes(path): added[path] for path in tree.ignored(added)}
@@ -101,4 +113,5 @@ def _list_changes(work: Work) -> dict[bytes, IndexChange]:
 def _read(work: Work) -> _Record:
     stored = work.store.fact(_FACT, str(work.worktree))
     record = msgspec.msgpack.decode(stored, type=_Record) if stored else _Record()
-    return _Record(record.agents, [call for call in record.calls if call.began > time.time() - _LONGEST_CALL_S])
+    record.calls = [call for call in record.calls if call.began > time.time() - _LONGEST_CALL_S]
+    return record

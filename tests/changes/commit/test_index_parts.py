@@ -46,3 +46,11 @@ def test_a_file_that_is_not_ignored_leaves_git_only_by_name_and_stays_out(box, o
 
     assert one.run(f"git rm -r --cached . && {COMMIT}", check=False).result.code == 1
     assert committed(box) == ["A\tnew.txt"]
+
+
+def test_what_the_person_stages_later_under_the_same_name_stays_out(box, one):
+    one.run("git rm --cached cache/a")
+    one.run(COMMIT)
+    box.done("git", "add", "-f", "cache/a")
+    one.run(f"echo new >new.txt && {COMMIT}")
+    assert committed(box) == ["A\tnew.txt"]
