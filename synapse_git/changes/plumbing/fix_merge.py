@@ -12,6 +12,7 @@ from typing import NamedTuple
 from synapse_git.history.lines import line_matching
 
 _WORD = re.compile(rb"[\w\x80-\xff]+")
+_BLOCK_KEYWORD = re.compile(rb"\W*(?:async )?(if|elif|else|for|while|with|except|match|case|return|assert)\b")
 _BRACKETS = (b"()", b"[]", b"{}")
 
 
@@ -33,6 +34,13 @@ class _Edit(NamedTuple):
         return self.start < other.end and other.start < self.end
 
 
+class _MergedLine(NamedTuple):
+    """``is_kept``: the formatter has not seen it."""
+
+    text: bytes
+    is_kept: bool
+
+
 def merge(*, base: bytes, current: bytes, fixed: bytes) -> FixedText:
     """Apply the changes from ``base`` to ``fixed`` to ``current``, whose own changes all stay."""
     if current in (base, fixed):
@@ -46,12 +54,44 @@ def merge(*, base: bytes, current: bytes, fixed: bytes) -> FixedText:
     is_complete = len(fixes) == len(wanted)
     if not is_complete:  # a fix may be half of a move, as when imports are sorted
         fixes = [fix for fix in fixes if _is_layout(b"".join(lines[fix.start : fix.end]), b"".join(fix.lines))]
+    merged = _applied(lines, fixes, kept)
+    joins_lines = not all(line.text.endswith(b"\n") for line in merged[:-1])
+    # A fix may move or indent a block, and leave behind the line that somebody has added at its end.
+    if joins_lines or _blocks_of_kept(merged) != _blocks_of_kept(_applied(lines, [], kept)):
+        return FixedText(current, is_complete=False)
+    return FixedText(b"".join(line.text for line in merged), is_complete)
+
+
+def _applied(base: Sequence[bytes], fixes: Sequence[_Edit], kept: set[_Edit]) -> list[_MergedLine]:
+    lines = [_MergedLine(text, is_kept=False) for text in base]
     # Of two insertions at one place, the fix comes first: it mostly completes the line above.
     for edit in reversed(sorted([*fixes, *kept], key=lambda edit: (edit.start, edit.end))):  # noqa: C413 - ties too
-        lines[edit.start : edit.end] = edit.lines
-    if not all(line.endswith(b"\n") for line in lines[:-1]):  # two lines would be joined
-        return FixedText(current, is_complete=False)
-    return FixedText(b"".join(lines), is_complete)
+        is_kept = edit in kept
+        lines[edit.start : edit.end] = [_MergedLine(text, is_kept) for text in edit.lines]
+    return lines
+
+
+def _blocks_of_kept(lines: Sequence[_MergedLine]) -> list[list[bytes]]:
+    """For each kept line, name the blocks around it. Those are found by indentation."""
+    found = []
+    blocks: dict[int, bytes] = {}
+    for text, is_kept in lines:
+        if not _WORD.search(text) or text.lstrip().startswith((b")", b"]")):  # the end of a wrapped heading
+            continue
+        indentation = len(text) - len(text.lstrip())
+        blocks = {outer: name for outer, name in blocks.items() if outer < indentation}
+        if is_kept:
+            found.append(list(blocks.values()))
+        blocks[indentation] = _block_name(text)
+    return found
+
+
+def _block_name(heading: bytes) -> bytes:
+    """Choose a word that stays on the first line if a formatter wraps the heading."""
+    if keyword := _BLOCK_KEYWORD.match(heading):
+        return keyword[1]
+    words = _WORD.findall(re.split(rb"[(\[{<=:.]", heading)[0])
+    return words[-1] if words else b""
 
 
 def _edits(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[_Edit]:

@@ -21,6 +21,7 @@ from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import NewFile, Replacer
 from synapse_git.isolation.hooks import hook_copy
 from synapse_git.isolation.hooks.hook_copy import Fix
+from synapse_git.languages import parsers
 from synapse_git.repo.git_objects import TreeEntry
 
 _ATTEMPTS = 3
@@ -107,6 +108,8 @@ def _merged(fix: Fix, current: NewFile | None) -> tuple[NewFile | None, bool]:
     if not (before and after and current) or any(stat.S_ISLNK(file.mode) for file in (before, after, current)):
         return current, False
     text = fix_merge.merge(base=before.content, current=current.content, fixed=after.content)
+    if not parsers.source(fix.path, text.content).is_valid and parsers.source(fix.path, current.content).is_valid:
+        return current, False
     mode = current.mode if before.mode == after.mode else after.mode
     return NewFile(mode, text.content), text.is_complete
 

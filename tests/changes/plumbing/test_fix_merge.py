@@ -11,6 +11,7 @@ COMPLETE = {
     "between two fixes": ("f( a )|g( b )|", "f( a )|NEW|g( b )|", "f(|  a|)|g(b)|", "f(|  a|)|NEW|g(b)|"),
     "beside a deletion": ("a |b|c|", "a |c|", "a|b|c|", "a|c|"),
     "the same fix": ("a |b|", "a|b|NEW|", "a|b|", "a|b|NEW|"),
+    "a wrapped heading": ("def f(a):| b|", "def f(a):| b| NEW|", "def f(| a|):| b|", "def f(| a|):| b| NEW|"),
     "two insertions": ("a|b|", "a|NEW|b|", "a||b|", "a||NEW|b|"),
 }
 INCOMPLETE = {
@@ -18,6 +19,13 @@ INCOMPLETE = {
     "half of a move": ("c|a|b|", "c NEW|a|b|", "a|b|c|", "c NEW|a|b|"),
     "a new indentation": ("if x:| a| b|", "if x:| a| NEW| b|", "if x:|    a|    b|", "if x:| a| NEW| b|"),
     "joined lines": ("f(|a,|b)|", "f(|a,|NEW,|b)|", "f(a, b)|", "f(|a,|NEW,|b)|"),
+    "an indented block": (
+        "def f():| if x:|  a|",
+        "def f():| if x:|  a|  NEW|",
+        "def f():|  if x:|    a|",
+        "def f():| if x:|  a|  NEW|",
+    ),
+    "a moved block": ("b:| x|a:| y| z|", "b:| x| NEW|a:| y| z|", "a:| y| z|b:| x|", "b:| x| NEW|a:| y| z|"),
     "binary": ("\0|a |", "NEW|\0|a |", "\0|a|", "NEW|\0|a |"),
 }
 

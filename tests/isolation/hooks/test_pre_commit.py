@@ -175,3 +175,13 @@ def test_a_hook_stages_through_a_filter_that_only_uncommitted_attributes_name(re
     repo.synapse(*COMMIT)
     assert repo.git("show", "HEAD:key") == "frperg\n"
     assert repo.status() == [" M a", "?? .gitattributes"]
+
+
+def test_a_fix_that_would_break_the_checkouts_syntax_stays_out_of_it(repo):
+    repo.write("ana", "c.py", "def f():\n  print(1)\n")
+    repo.edit("bob", "c.py", "(1)\n", "(1)\n  return 2\n")
+    before = repo.read("c.py")
+    hook(repo, "git show :c.py | sed 's/^  /    /' >c.py; git add c.py")
+    repo.synapse(*COMMIT)
+    assert repo.git("show", "HEAD:c.py") == "def f():\n    print(1)\n"
+    assert repo.read("c.py") == before
