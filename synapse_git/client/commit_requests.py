@@ -53,6 +53,8 @@ class CommitRequest(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     ``process``: the command that waits, as ``PID:START``; '' while none does.
     ``waits_for``: the agents whose commit it needs while HEAD is ``head``. ``path``: a file with their work.
     ``joins``: the agents whose work the command is committing with its own right now.
+    ``has_failed``: Git has rejected its joint commit, so a partner is to try next.
+    ``untested``: `Terms.at` of the partners' requests for which it has found no matching test run.
     """
 
     agent: str
@@ -65,6 +67,8 @@ class CommitRequest(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     waits_for: tuple[str, ...] = ()
     path: WirePath = ""
     joins: tuple[str, ...] = ()
+    has_failed: bool = False
+    untested: tuple[float, ...] = ()
     result: JointResult | None = None
 
     @property

@@ -57,10 +57,12 @@ class WaitingCommits:
     def end(self, root: str, agent: str, results: Mapping[str, JointResult]) -> None:
         """Remove the request of ``agent``, and leave ``results`` for the agents whose work it has committed."""
         with self._lock:
-            self._requests.pop((root, agent), None)
+            own = self._requests.pop((root, agent), None)
             for partner, result in results.items():
                 if request := self._requests.get((root, partner)):
                     self._requests[root, partner] = replace(request, result=result)
+                elif own:  # the partner has withdrawn too late to stop the commit, and its next hook must say so
+                    self._requests[root, partner] = replace(own, agent=partner, process="", joins=(), result=result)
 
     def note_commit(self, root: str, agent: str) -> None:
         """``agent`` has committed. Until the waiters have looked again, it must not hear that they wait for it."""
@@ -69,6 +71,9 @@ class WaitingCommits:
                 if request.is_waiting:
                     others = tuple(holder for holder in request.waits_for if holder != agent)
                     self._requests[root, name] = replace(request, waits_for=others)
+                elif name == agent and not request.result:
+                    # Its retry has passed. A later wait for the same file must not resume this request.
+                    del self._requests[root, name]
 
     def partners(self, root: str, agent: str) -> list[CommitRequest]:
         """List the requests that ``agent`` is committing with its own, as far as they still stand."""

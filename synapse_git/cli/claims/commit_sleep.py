@@ -39,7 +39,7 @@ def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
         progress = _sleep(context, wait, time.monotonic() + wait_s)
         holder_waits.announce_waking(context, request.agent)
         if isinstance(progress, Waiting):
-            wait.leave("paused")
+            wait.leave("paused", has_failed=request.has_failed)
             raise commit_wait_advice.must_wait(context, wait, progress)
         _answer(context, wait, progress)
     return True

@@ -73,8 +73,15 @@ def run(
             if isinstance(attempt, Finished):
                 if attempt.outcome.commit and order.partners:
                     order.report(attempt.outcome.commit, attempt.plan)
+                elif order.partners and _is_unexplained_failure(attempt.outcome):
+                    order.report_failure()
                 return attempt
     raise CheckoutError("the work that yours builds on keeps changing. Nothing was committed. Try again")
+
+
+def _is_unexplained_failure(outcome: Outcome) -> bool:
+    """A hook that has fixed or staged files gets advice of its own."""
+    return outcome.status > 0 and not outcome.fixed and not outcome.staged_whole
 
 
 def _attempt(
@@ -104,7 +111,7 @@ def _attempt(
             if plan.ties:
                 return _Postponed(plan, head)
             commit_tested.check(context, work, testers, head, plan.parts, call)
-            if order and not order.partners_agree(head, plan):
+            if order and not order.is_still_wanted(head, plan):
                 return _Postponed(plan, head)
             output.flush()
             try:

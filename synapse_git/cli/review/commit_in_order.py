@@ -17,10 +17,19 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import commit_refusal, commit_report, commit_wait_advice
 from synapse_git.cli.review.commit_call import CommitCall
-from synapse_git.cli.review.commit_wait import BeingJoined, Blocked, CommitWait, Progress, Ready, Unjoinable, Waiting
+from synapse_git.cli.review.commit_wait import (
+    BeingJoined,
+    Blocked,
+    CommitWait,
+    Progress,
+    Ready,
+    Unjoinable,
+    Untestable,
+    Waiting,
+)
 from synapse_git.client import claiming
 from synapse_git.client.commit_requests import CommitRequest, JointResult, Terms
-from synapse_git.repo import git
+from synapse_git.repo import git, refs
 
 _POLL_S = 1.0
 _PUSH_S = 8.0
@@ -42,11 +51,13 @@ class CommitInOrder:
         self._wait = CommitWait(context, work, _request_for(context, work, request, call, message))
         self._deadline = time.monotonic() + deadlines.commit_wait_s(context.env)
         self._announced: Waiting | None = None
+        self._first_head = ""
         self.partners: Sequence[CommitRequest] = ()
 
     def start_from(self, plan: Plan, head: str) -> None:
         """See `CommitWait.start_from`."""
         self._wait.start_from(plan, head)
+        self._first_head = head
 
     def await_turn(self) -> JointResult | None:
         """Return when another attempt can pass, or with the commit that a partner has made. Raises: SynapseError."""
@@ -59,6 +70,8 @@ class CommitInOrder:
                 raise commit_wait_advice.outdated_request()
             match progress:
                 case Ready(partners):
+                    if self._announced and not partners and refs.head(self._work.tree.git_dir) == self._first_head:
+                        raise commit_wait_advice.work_withdrawn(self._announced.agents)
                     self.partners = partners
                     self._let_push(self._announced.agents if self._announced and not partners else ())
                     return None
@@ -68,14 +81,18 @@ class CommitInOrder:
                     raise commit_refusal.refusal(self._context, self._work, self._request, self._wait.plan, self._call)
                 case Unjoinable(agents):
                     raise commit_wait_advice.needs_whole_work(self._wait, agents, self._call)
+                case Untestable(agents):
+                    raise commit_wait_advice.untestable(self._wait, agents, self._call)
                 case Waiting():
                     self._keep_waiting(progress, self._deadline - time.monotonic())
                 case BeingJoined():
                     pass  # leaving now would stop that commit halfway through its hooks
             time.sleep(_POLL_S)
 
-    def partners_agree(self, head: str, plan: Plan) -> bool:
-        """Check again, with the index locked, that ``plan`` is what each partner has asked for."""
+    def is_still_wanted(self, head: str, plan: Plan) -> bool:
+        """Check again, with the index locked, that ``plan`` is what this agent and each partner have asked for."""
+        if not self._wait.stands(self._wait.request):
+            return False
         for partner in self.partners:
             is_granted = partner.agent in self._wait.request.joins
             if not (is_granted and self._wait.stands(partner) and self._wait.is_tested_for(partner, head, plan)):
@@ -98,6 +115,13 @@ class CommitInOrder:
             results[name] = JointResult(commit, maker, members, files, _report(name, members, commit, plan))
         self._wait.end(results)
         output.message(_report(maker, members, commit, plan))
+
+    def report_failure(self) -> None:
+        """Offer to leave the next try to the partners. Only the agent that runs a hook sees its output."""
+        names = [partner.agent for partner in self.partners]
+        if self._wait.are_waiting(names):
+            self._wait.leave("paused", has_failed=True)
+            output.message(commit_wait_advice.after_failure(self._context, self._wait.request, names))
 
     def close(self) -> None:
         """Withdraw the request, unless it was left for the printed wait."""

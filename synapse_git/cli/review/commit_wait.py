@@ -54,11 +54,17 @@ class Unjoinable(NamedTuple):
     agents: Sequence[str]
 
 
+class Untestable(NamedTuple):
+    """No repeated `alone` would satisfy ``--if-tested`` for the joint commit with ``agents``."""
+
+    agents: Sequence[str]
+
+
 class Blocked(NamedTuple):
     """The commit needs the work of somebody who will not commit by themselves."""
 
 
-Progress = Waiting | BeingJoined | Ready | Unjoinable | Blocked | JointResult
+Progress = Waiting | BeingJoined | Ready | Unjoinable | Untestable | Blocked | JointResult
 
 
 class CommitWait:
@@ -111,15 +117,22 @@ class CommitWait:
         """Is a request still what its agent wants? A new prompt or new lines end it."""
         return not request.is_called_off(self._context.hub) and not joint.has_new_lines(self._work, request)
 
+    def are_waiting(self, agents: Sequence[str]) -> bool:
+        """Do the requests of all these agents still stand? False if the hub does not answer."""
+        with suppress(SynapseError):
+            waiting = [request for request in self._fetch().values() if request.is_waiting and self.stands(request)]
+            return {request.agent for request in waiting}.issuperset(agents)
+        return False
+
     def is_tested_for(self, request: CommitRequest, head: str, plan: Plan) -> bool:
         """Does a commit of ``plan`` satisfy the request's ``--if-tested``?"""
         if commit_tested.OPTION not in request.terms.flags:
             return True
         return commit_tested.has_passed(self._context, self._work, [request.agent], head, plan.parts)
 
-    def leave(self, phase: Phase) -> None:
+    def leave(self, phase: Phase, *, has_failed: bool = False) -> None:
         """Stop waiting, but have the hub remember the request. Nobody may commit for it meanwhile."""
-        self.request = replace(self.request, phase=phase, process="", joins=())
+        self.request = replace(self.request, phase=phase, process="", joins=(), has_failed=has_failed)
         with suppress(SynapseError):  # the printed wait then waits for the file
             commit_requests.put(self._context.hub, self.request)
 
@@ -149,7 +162,7 @@ class CommitWait:
         if self._waiting and not has_news and will_commit(self._context, self._waiting.agents) == self._waiting.agents:
             return self._waiting
         order = self._trials.order()
-        self.request = replace(self.request, waits_for=(), joins=())
+        self.request = replace(self.request, waits_for=(), joins=(), untested=())
         if order is None:
             return Blocked()
         if not order.needed:
@@ -180,15 +193,33 @@ class CommitWait:
         plan = self._trials.plan([own.agent, *(partner.agent for partner in partners)])
         if plan.ties:  # a subagent has asked, but its session has more lines
             return waiting
-        if not self.is_tested_for(own, own.head, plan):
-            return Ready(partners)  # the attempt refuses, and says what to test
-        if untested := [partner.agent for partner in partners if not self.is_tested_for(partner, own.head, plan)]:
-            return self._wait_for(untested, is_circle=True)
+        if (progress := self._assess_tests(order, partners, plan)) is not None:
+            return progress
         if own.phase == "committing":
             self.request = replace(self.request, joins=tuple(partner.agent for partner in partners))
         elif any(partner.phase == "committing" for partner in partners):
             return waiting  # that one makes the commit, so this agent can sleep on
+        elif own.has_failed and not all(partner.has_failed for partner in partners):
+            return waiting  # a partner tries next, and so reads what the hook says about its lines
         return Ready(partners)
+
+    def _assess_tests(self, order: Order, partners: Sequence[CommitRequest], plan: Plan) -> Progress | None:
+        """Check the joint ``plan`` against each member's ``--if-tested``. None if it satisfies all."""
+        own, names = self.request, [partner.agent for partner in partners]
+        if not self.is_tested_for(own, own.head, plan):
+            # `alone` takes whole sessions, but a subagent asks only for its own part.
+            if self.is_tested_for(own, own.head, self._trials.plan([own.agent, *order.needed])):
+                return Untestable(names)
+            return Ready(partners)  # the attempt refuses, and says what to test
+        untested = [partner for partner in partners if not self.is_tested_for(partner, own.head, plan)]
+        if not untested:
+            return None
+        # Each finds only its own run, as when they have different temporary directories.
+        doubters = [partner for partner in untested if own.terms.at in partner.untested]
+        if any(partner.terms.at < own.terms.at for partner in doubters):  # only the later request gives up
+            return Untestable(names)
+        self.request = replace(own, untested=tuple(partner.terms.at for partner in untested))
+        return self._wait_for([partner.agent for partner in untested], is_circle=True)
 
     def _wait_for(self, agents: Sequence[str], *, is_circle: bool) -> Waiting | Blocked:
         """Wait, unless one of ``agents`` will not commit by itself."""

@@ -10,6 +10,7 @@ from synapse_git.client.hook_protocol import ATTENDED
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.background import BackgroundCommand, printed_wait
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.waiting import until
 
 WAKE_UP = "<task-notification>completed</task-notification>"
 
@@ -174,6 +175,72 @@ def test_a_joint_commit_is_what_each_agent_has_tested(box, circle):
     first.run("synapse-git alone -- true && synapse-git commit --if-tested -m first")
 
     assert "Your work is committed" in wait.output()
+
+
+def test_a_partner_gets_to_see_the_hook_that_fails_on_its_lines(box, circle):
+    first, second = circle
+    box.write(".git/hooks/pre-commit", "#!/bin/sh\n! git grep --cached TOTAL\n").chmod(0o755)
+    first_wait = sleeps(first, refused(first, "-m first"))
+    second_wait = sleeps(second, refused(second, "-m second"))
+
+    assert "repeat the whole line" in first_wait.output()
+    first.event("UserPromptSubmit", prompt=WAKE_UP)
+    assert "bill.py:TOTAL" in refused(first, "-m first")
+    first.edit("bill.py", "TOTAL", "total")
+    first.run("synapse-git commit -m first")
+
+    assert "Your work is committed" in second_wait.output()
+
+
+def test_agents_that_cannot_find_each_others_test_runs_do_not_both_wait(box, circle):
+    waits = []
+    for agent in circle:
+        temporary = f"{box.home}/tmp-{agent.name}"
+        agent.run(f"TMPDIR={temporary} synapse-git alone -- true")
+        command = "synapse-git commit --if-tested -m mine"
+        waits.append(BackgroundCommand(agent, command, TMPDIR=temporary, SYNAPSE_TEST_COMMIT_WAIT_S="60"))
+        if len(waits) == 1:
+            waits[0].until_waiting()
+
+    advice = waits[1].output().partition("without that option: ")[2].splitlines()[0]
+    circle[1].run(f"export SYNAPSE_TEST_COMMIT_WAIT_S=60; {advice.replace('TESTS', 'true')}")
+
+    assert waits[0].output().endswith("exit 0\n")
+    assert subjects(box) == ["mine"]
+
+
+def test_a_wait_after_the_retry_has_passed_is_for_the_file(chain):
+    first, second = chain
+    refused(second)
+    first.run("synapse-git commit -m first")
+    first.edit("tax.py", "def rate", "LIMIT = 9\n\n\ndef rate")
+    second.run("synapse-git commit -m second")
+    assert "still working" in second.run("synapse-git check --wait 0.1s tax.py", check=False).text
+
+
+def test_a_waiting_commit_does_not_go_in_when_the_work_that_it_needs_is_deleted(box, chain):
+    first, second = chain
+    waiting = asks(second, "-m second")
+    first.run("rm tax.py")
+    assert "has changed or is gone" in waiting.output() and not subjects(box)
+
+
+@pytest.mark.parametrize(("hook", "is_too_late"), [("pre-commit", False), ("commit-msg", True)])
+def test_a_partner_that_is_interrupted_during_a_hook_stops_the_commit_or_hears_of_it(box, circle, hook, is_too_late):
+    first, second = circle
+    running = box.home / "hook-runs"
+    script = f"#!/bin/sh\ntouch {running}\nwhile [ -e {running} ]; do sleep 0.1; done\n"
+    box.write(f".git/hooks/{hook}", script).chmod(0o755)
+    waiting = asks(first, "-m first")
+    maker = BackgroundCommand(second, "synapse-git commit -m second")
+    until(running.exists)
+
+    waiting.kill(signal.SIGTERM)
+    running.unlink()
+
+    assert "they then try the commit" not in maker.output()
+    assert bool(subjects(box)) == is_too_late
+    assert ("has your work and message" in first.heard_by_next_call()) == is_too_late
 
 
 def test_a_writer_without_the_files_claim_hears_that_its_lines_were_committed(box, circle):
