@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.history.lines import line_matching
 
 MAX_LINES = 20
@@ -49,11 +49,24 @@ def missed_by(call_text: str, blocks: Sequence[ChangedBlock], lines: Sequence[by
 
 def numbered(blocks: Sequence[ChangedBlock], lines: Sequence[bytes], most: int) -> list[str]:
     """Print up to ``most`` lines in the file's order. Earlier ``blocks`` have priority."""
-    wanted = list(dict.fromkeys(index for block in blocks for index in block.now))
-    rows = [f"{index + 1}|{_printable(lines[index])}" for index in sorted(wanted[:most])]
+    wanted = _indexes(blocks)
+    shown, rows = sorted(wanted[:most]), list[str]()
+    for index in shown:
+        if rows and index - 1 not in shown:
+            rows.append("…")
+        rows.append(f"{index + 1}|{_printable(lines[index])}")
     if rest := wanted[most:]:
-        rows.append(f"Not shown: changes within lines {min(rest) + 1}-{max(rest) + 1}.")
+        rows.append(f"Not shown: {texts.count(len(rest), 'more line')}, from line {min(rest) + 1} on.")
     return rows
+
+
+def room_for(missed: Sequence[ChangedBlock], files: int) -> int:
+    """How many lines to show of one of several files. The retry needs the missed places whole, and nothing else."""
+    return min(len(_indexes(missed)), MAX_LINES) if missed and files > 1 else MAX_LINES // files
+
+
+def _indexes(blocks: Sequence[ChangedBlock]) -> list[int]:
+    return list(dict.fromkeys(index for block in blocks for index in block.now))
 
 
 def _trigrams(text: bytes) -> set[tuple[bytes, ...]]:

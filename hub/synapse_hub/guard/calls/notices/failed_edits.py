@@ -158,7 +158,7 @@ def _describe(files: Sequence[OthersEdits], agent: str, call_text: str) -> list[
         elif blocks:
             missed = excerpts.missed_by(call_text, blocks, file.lines)
             rows.append(f"{heading} Those lines now read:")
-            rows += excerpts.numbered([*missed, *blocks], file.lines, excerpts.MAX_LINES // len(shown))
+            rows += excerpts.numbered([*missed, *blocks], file.lines, excerpts.room_for(missed, len(shown)))
         else:
             rows.append(f"{heading} Read it again, then repeat your edit.")
     return rows
