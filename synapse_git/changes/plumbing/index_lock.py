@@ -82,6 +82,13 @@ def abandoned(git_dir: str, patience_s: float) -> Iterator[tuple[Holder, int] | 
         yield dead
 
 
+def is_ours(git_dir: str) -> bool:
+    """Has one of our commands on this machine taken the lock?"""
+    with suppress(OSError, ValueError):
+        return msgspec.json.decode(files.read(path(git_dir), _MAX_BYTES), type=Holder).host == os.uname().nodename
+    return False
+
+
 def is_committing(token: str) -> bool:
     """Does a `git commit` still run on one of that holder's private indexes? It outlives the command."""
     import psutil  # slow to load, and needed only after a kill
