@@ -28,6 +28,10 @@ class HubActors(KnownActors):
         """Name the subagents of a session that have not finished."""
         return [name for name in self._answer["activities"] if agent_names.acts_for(session, name)]
 
+    def is_woken(self, name: str) -> bool:
+        """Would the end of a printed wait wake this agent? Of one with a prompt queue, only the hub knows that."""
+        return name in self._answer.get("woken", ())
+
     def waits(self) -> WaitGraph:
         """Tell who waits for whom."""
         listed = self._answer["waits"]

@@ -83,7 +83,8 @@ def adoption(context: Context, work: Work, plan: Plan) -> str:
 
 def wait_advice(context: Context, root: str, paths: Sequence[str]) -> str:
     """Print the wait that works for the calling agent. The command stands last."""
-    if background_waits.is_woken(context.hub, work_access.acting_agent(context)):
+    agent = work_access.acting_agent(context)
+    if background_waits.is_woken(context.hub, agent) or HubActors(context.hub).is_woken(agent):
         return background_waits.without_claiming(root, paths)
     return background_waits.short_advice(PrintedWait(root, tuple(paths)).operands)
 

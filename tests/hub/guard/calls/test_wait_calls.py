@@ -104,6 +104,24 @@ def test_the_wait_of_codex_ends_with_its_session_or_its_task(box, codex, end):
     assert not (box.home / "queued").exists()
 
 
+def test_codex_sleeps_while_a_partner_commits_for_both(box, codex):
+    box.done("synapse-git", "agents", "install", "claude")
+    partner = attended(box)
+    partner.write("tax.py", "from price import net\n\n\ndef rate():\n    return net()\n")
+    codex.write("price.py", "from tax import rate\n\n\ndef net():\n    return rate\n")
+    commit = f"env -u CLAUDECODE -u CLAUDE_CODE_SESSION_ID CODEX_THREAD_ID={codex.session} synapse-git commit -m price"
+    wait = re.search("synapse-git check .*", codex.run(commit, check=False).text)[0]
+    assert "Your wait has begun" in codex.dry_run(wait).refusal
+    codex.event("Stop")
+    until(lambda: waits(box))
+
+    partner.run("synapse-git commit -m tax")
+
+    queued = box.home / "queued"
+    assert "Your work is committed" in until(lambda: queued.exists() and queued.read_text())
+    assert "has your work and message" in codex.heard_by_next_call()
+
+
 def test_a_file_is_not_kept_for_a_codex_that_cannot_be_woken(box, codex):
     (box.home / "queued").mkdir()
     codex.dry_run(printed_wait(codex))
