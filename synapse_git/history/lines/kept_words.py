@@ -66,12 +66,20 @@ def extended_rows(change: Change, old: Texts, rows: tuple[tuple[int, int], ...],
     with_own_words = {token.row for token in (*own_code, *own_prose)}
     # In its other lines, the writer has only changed the layout or removed words. Those must not just vanish.
     others = {row for row, _ in rows} - with_own_words
+    # But an old argument that it has only given a line of its own may get another value.
+    replaceable = _argument_rows(change, rows) if gained else set()
     for row, tokens in _by_row(old_code).items():
-        if row in others and 2 * (_counts(tokens) & gone).total() > len(tokens):
+        if row in others and row not in replaceable and 2 * (_counts(tokens) & gone).total() > len(tokens):
             corrected.add(row)
     if corrected:
         return frozenset(with_own_words - corrected)
     return frozenset(with_own_words | others)
+
+
+def _argument_rows(change: Change, rows: Iterable[tuple[int, int]]) -> set[int]:
+    """Select the lines that lie inside of brackets which the change has opened. ``rows``: as in `extended_rows`."""
+    outer_rows = {token.row for item in code_items.read(change.written) for token in item}
+    return {row for row, written_row in rows if written_row not in outer_rows}
 
 
 class _Authorship:
