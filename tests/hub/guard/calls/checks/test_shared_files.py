@@ -223,3 +223,16 @@ def test_an_ignored_scratch_file_is_free_once_its_writer_has_committed_and_is_id
     assert two.write("message.txt", "Mend b\n", check=False).refusal
     one.play_turn("commit it", ["git commit -qF message.txt src/a.py"])
     assert two.write("message.txt", "Mend b\n", check=False).ok
+
+
+@pytest.mark.parametrize(("path", "writer_commits"), [(".env", True), ("plan.md", False)])
+def test_an_idle_agents_ignored_work_stays_protected_after_a_commit(box, pair, path, writer_commits):
+    one, two = pair
+    box.write(".git/info/exclude", f"{path}\n")
+    one.event("UserPromptSubmit", prompt="prepare the payments")
+    one.write(path, "KEY=1\n")
+    committer = one if writer_commits else two
+    committer.write("src/a.py")
+    committer.run("git commit -qm more src/a.py")
+    one.event("Stop")
+    assert two.write(path, "other\n", check=False).refusal
