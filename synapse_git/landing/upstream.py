@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from synapse_git.base import files, repo_paths, texts
-from synapse_git.base.errors import CheckoutError
+from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.history.storage import makers
 from synapse_git.isolation.environment import lock_files
 from synapse_git.landing.destinations import move_main
@@ -62,8 +62,14 @@ def bring_in(invocation: Invocation, pull: Pull, steps: Steps | None) -> Outcome
 
 def _warn_of_withdrawn(here: Checkout, local: Branch, pull: Pull) -> list[str]:
     """Name what a forced push has removed, if a merge or a failed pull has left it on the branch."""
-    withdrawn = pull_plan.withdrawn_commits(here, local, pull.ref) if pull.ref == local.upstream else []
+    if pull.ref != local.upstream:
+        return []
+    # After a merge, Git finds no fork point. So ask about the branch as it was before the pull.
+    withdrawn = pull_plan.withdrawn_commits(here, pull.local, pull.ref)
     if not withdrawn:
+        return []
+    are_dropped = branches.count(here, withdrawn[0], f"^{local.commit}") > 0
+    if are_dropped:
         return []
     removal = f"a forced push has removed {_short_ids(withdrawn)} from {repo_paths.show(pull.name)}"
     return [f"warning: {removal}. A push of {local.shown} would publish that again"]
@@ -91,8 +97,8 @@ def _try_once(invocation: Invocation, destination: LocalMain, ref: str, steps: S
             outcome.notes.append("that goes by the last fetch. For newer commits, run this first: git fetch")
         return True
     outcome.notes = [_describe(here, plan)]
-    if plan.drops_commits:
-        dropped = _short_ids(pull_plan.withdrawn_commits(here, local, ref))
+    dropped = _short_ids(pull_plan.withdrawn_commits(here, local, ref)) if plan.drops_commits else ""
+    if dropped:
         outcome.notes.append(f"like git pull, this drops what a forced push has removed: {dropped}")
     if steps is None:
         incoming = branches.changes(here, plan.base, plan.fetched.commit)
@@ -113,9 +119,21 @@ def _try_once(invocation: Invocation, destination: LocalMain, ref: str, steps: S
             failure.fix += "\n  Your own work is in the way: commit it, then repeat this line"
         failure.fix += f"\n  Or go on in a worktree:  {pull_plan.in_a_worktree(here, plan, plan.verb)}"
         raise
+    if is_delivered and dropped:
+        _announce_dropped(invocation, plan, dropped)
     if is_delivered and (note := lock_files.note_after_pull(local.root, candidate.changes)):
         outcome.notes.append(note)
     return is_delivered
+
+
+def _announce_dropped(invocation: Invocation, plan: PullPlan, dropped: str) -> None:
+    """Tell the checkout's agents, since a colleague's forced push may have removed their work by mistake."""
+    text = (
+        f"A pull has dropped {dropped} from {plan.local.shown}\n"
+        f"A forced push had removed that from {plan.fetched.shown}. If work of yours is missing, tell the user."
+    )
+    with suppress(SynapseError):  # it has landed, whatever fails now
+        people.tell(invocation, people.people_in(invocation, plan.local.root), text)
 
 
 def _describe(here: Checkout, plan: PullPlan) -> str:

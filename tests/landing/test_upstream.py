@@ -136,6 +136,27 @@ def test_a_withdrawn_commit_is_named_whether_it_stays_or_goes(behind):
     assert behind.sh("git diff --numstat") == "1\t0\tn"
 
 
+@pytest.mark.parametrize("rebases", [False, True])
+def test_only_a_merge_of_a_rewritten_upstream_warns_of_the_next_push(behind, rebases):
+    withdrawn = behind.at("origin/main")[:10]
+    behind.sh(f"git pull -q; git config pull.rebase {rebases}")
+    upstream(behind, "git reset -q --hard HEAD^; echo new >other")
+    outcome = behind.outcome("origin/main")
+    assert outcome["status"] == "landed"
+    warns = any(f"warning: a forced push has removed {withdrawn}" in note for note in outcome["notes"])
+    assert warns is not rebases
+
+
+def test_an_agent_hears_that_a_pull_has_dropped_its_pushed_commit(behind):
+    behind.sh("git pull -q; git config pull.rebase true; git -C ../up config receive.denyCurrentBranch updateInstead")
+    maker = working(behind)
+    maker.run("echo mine >>n && git commit -qm mine n && git push -q")
+    dropped = behind.at("main")[:10]
+    upstream(behind, "git reset -q --hard HEAD^; echo new >other")
+    assert behind.outcome("origin/main")["status"] == "landed"
+    assert f"A pull has dropped {dropped} from main" in maker.run("true").told
+
+
 def test_temporary_worktrees_leave_no_loss_and_a_half_made_one_is_removed(behind):
     behind.commit("git config pull.rebase true; printf 'title\\n- old\\n' >NEWS")
     behind.sh("echo mine >n; git worktree add -q --lock --detach ../synapse-git-land-killed")
