@@ -56,13 +56,13 @@ def numbered(blocks: Sequence[ChangedBlock], lines: Sequence[bytes], most: int) 
             rows.append("…")
         rows.append(f"{index + 1}|{_printable(lines[index])}")
     if rest := wanted[most:]:
-        rows.append(f"Not shown: {texts.count(len(rest), 'more line')}, from line {min(rest) + 1} on.")
+        rows.append(f"Not shown: {texts.count(len(rest), 'more line')} of the changed places.")
     return rows
 
 
 def room_for(missed: Sequence[ChangedBlock], files: int) -> int:
-    """How many lines to show of one of several files. The retry needs the missed places whole, and nothing else."""
-    return min(len(_indexes(missed)), MAX_LINES) if missed and files > 1 else MAX_LINES // files
+    """How many lines to show of one of several files. The retry needs the missed places whole."""
+    return max(min(len(_indexes(missed)), MAX_LINES), MAX_LINES // files)
 
 
 def _indexes(blocks: Sequence[ChangedBlock]) -> list[int]:
