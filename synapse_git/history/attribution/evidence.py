@@ -14,8 +14,9 @@ from functools import cache, cached_property
 from itertools import groupby, islice
 from typing import NamedTuple
 
-from synapse_git.history.attribution import blocks, words
+from synapse_git.history.attribution import blocks, moved_runs, words
 from synapse_git.history.attribution.file_edits import EditInFile
+from synapse_git.history.attribution.moved_runs import MovedRun
 from synapse_git.history.attribution.writing_steps import Kind, Purpose, Reach, WritingStep
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import Hunk
@@ -162,7 +163,8 @@ def pieces(old: Sequence[bytes], new: Sequence[bytes], suspects: Sequence[Suspec
     by_text = change.by_text()
     proven = [piece.finding for piece in by_text if piece.finding.evidence >= Evidence.WORDS]
     at_work = {suspect for finding in proven if len(finding.agents) == 1 for suspect in finding.suspects}
-    return [change.piece(hunk, change.settled(hunk, finding, at_work)) for hunk, finding in by_text]
+    settled = [Piece(hunk, change.settled(hunk, finding, at_work)) for hunk, finding in by_text]
+    return [change.piece(hunk, finding) for hunk, finding in change.with_whole_moves(settled, at_work)]
 
 
 def found_whole(old: Sequence[bytes], new: Sequence[bytes], edits: Sequence[Suspect]) -> list[Suspect]:
@@ -299,6 +301,52 @@ class _Change:
         if len(agents) != 1:
             return finding
         return finding._replace(suspects=tuple(suspect for suspect in finding.suspects if suspect.agent in agents))
+
+    def with_whole_moves(self, found: list[Piece], at_work: Collection[Suspect]) -> list[Piece]:
+        """Give both halves of a move to one writer. Otherwise one commit doubles the lines, and another drops them."""
+        if not self._has_rivals:
+            return found
+        divided: dict[int, list[Piece]] = {}
+        for move in moved_runs.find(self._old, [piece.hunk for piece in found], self._hashed):
+            halves = (move.removal, move.insertion)
+            if any(half.number in divided for half in halves):
+                continue
+            remover, adder = (found[half.number].finding for half in halves)
+            mover = self._mover(move, remover, adder, at_work)
+            if mover is None or mover.agents == remover.agents == adder.agents:
+                continue
+            for half, neighbour in zip(halves, (remover, adder), strict=True):
+                divided[half.number] = [Piece(part, mover if part is half.part else neighbour) for part in half.parts]
+        return [part for number, piece in enumerate(found) for part in divided.get(number, [piece])]
+
+    def _mover(self, move: MovedRun, remover: Finding, adder: Finding, at_work: Collection[Suspect]) -> Finding | None:
+        """Find who has made a move. None if that is unknown, or if two writers have equal lines by chance."""
+        # An edit that changes no word looks absent beside a neighbour's change.
+        present = [one for one, edit in self._edits.items() if edit.keeps_all_words or not self._is_absent_edit(one)]
+        edits = {suspect: suspect.step.edit for suspect in present if suspect.step.edit}
+        for suspect, edit in edits.items():
+            if edit.moves(move.text) or edit.moves(move.passed):
+                return Finding((suspect,), Evidence.WORDS)
+        if any(move.text in edit.added or edit.may_remove(move.text) for edit in edits.values()):
+            return None
+        commands = [suspect for suspect in self._suspects if suspect.step.kind is not Kind.EDIT]
+        if remover.agents == adder.agents and not set(commands).isdisjoint(remover.suspects):
+            return remover
+        quoting = []
+        for half, finding in ((move.removal, remover), (move.insertion, adder)):
+            own_commands = [suspect for suspect in finding.suspects if suspect in commands]
+            is_quoted = any(move.text in suspect.step.text for suspect in own_commands)
+            is_computed = bool(own_commands) and finding.evidence < Evidence.WORDS
+            if not half.fills_side and (is_quoted or is_computed):  # boilerplate in a larger block
+                return None
+            if is_quoted:
+                quoting.append(finding)
+        if len(quoting) > 1:
+            return None
+        mover = self._by_words(move.removal.part, commands, at_work)
+        # An edit's formatter may have sorted the lines, so a command that merely runs meanwhile does not get them.
+        least = Evidence.MENTION if remover.agents == adder.agents else Evidence.ANYTHING
+        return mover if mover.evidence >= least else None
 
     def _quoted(self, hunk: Hunk, side: Sequence[bytes], *, are_new: bool) -> list[Finding | None]:
         """For each line of one ``side`` of the hunk, the steps that quote the longest run of lines around it.

@@ -38,6 +38,10 @@ class FileEdit(msgspec.Struct, frozen=True, omit_defaults=True):
         """Can the edit take this run of words out of the file?"""
         return self.action is not Action.REPLACES or hashes in self.removed
 
+    def moves(self, hashes: bytes) -> bool:
+        """Does the edit both remove and add this run of words?"""
+        return bool(hashes) and hashes in self.removed and hashes in self.added
+
 
 class EditInFile:
     """An edit, compared with changes of the file that has the lines ``old``."""
@@ -50,13 +54,18 @@ class EditInFile:
         if edit.action in (Action.OVERWRITES, Action.DELETES):
             self._removed = _counted(old)
 
+    @property
+    def keeps_all_words(self) -> bool:
+        """Does the edit only move or indent lines?"""
+        return self._added == self._removed
+
     def is_whole_in(self, hunks: Sequence[Hunk]) -> bool:
         """Do ``hunks`` add all that the edit adds, and remove all that it removes?"""
         added, removed = self._sides(hunks)
         gained, gone = self._added - self._removed, self._removed - self._added
         if self._action is Action.RECEIVES:  # the removed lines were in the other file
             return not self._old and _is_within(gained, added)
-        if not gained and not gone:  # it only moves or indents lines
+        if self.keeps_all_words:
             return any(map(self._changes_only_layout, hunks)) or added == removed
         return _is_within(gained, added) and _is_within(gone, removed)
 

@@ -169,3 +169,32 @@ def test_a_save_beside_a_whole_patch_may_be_the_persons(shares):
     patched = sections().replace(*insertion("alpha", "token"))
     found = shares(sections(), f"{patched}# by hand\n", a=patch(*insertion("alpha", "token")))
     assert found == [("a", True, patched), ("a", False, f"{patched}# by hand\n")]
+
+
+LONG = "priority: how urgent\nlow or high\nignored when invalid\n"
+SHORT = "Pass several files\nif the editor can\n"
+ADDED = "escape: quote each argument for a shell\n"
+MOVERS = {
+    "computed": (
+        "python - <<'PY'\nimport re\ns = open('app.py').read()\nd = re.search('priority.*invalid.', s, re.S)[0]\n"
+        "a = 'editor can\\n'\nopen('app.py', 'w').write(s.replace(d, '').replace(a, a + d))\nPY"
+    ),
+    "quoted": script(LONG + SHORT, SHORT + LONG),
+    "patch": patch(LONG + SHORT, SHORT + LONG),
+}
+
+
+@pytest.mark.parametrize(
+    ("mover", "tool"),
+    [("computed", patch), ("computed", script), ("quoted", edit), ("quoted", script), ("patch", script)],
+)
+@pytest.mark.parametrize(
+    "change",
+    [("top\n", f"top\n{ADDED}"), ("bottom\n", f"{ADDED}bottom\n"), ("top\n", ADDED), ("bottom\n", ADDED)],
+    ids=["added above", "added below", "replaced above", "replaced below"],
+)
+def test_both_halves_of_a_move_beside_anothers_change_are_the_movers(shares, mover, tool, change):
+    old, moved = f"top\n{LONG}{SHORT}bottom\n", f"top\n{SHORT}{LONG}bottom\n"
+    both = moved.replace(*change)
+    found = shares(old, both, a=MOVERS[mover], b=tool(*change))
+    assert without_finality(found) == [("a", moved), ("b", both)]
