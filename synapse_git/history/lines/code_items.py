@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 # These are compiled at their first use, since most commands compare no words.
-_STRING = rb"""(?<!\w)[bBfFrRuU]{0,2}(?:"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
+_STRING = rb"""(?<![\w\\])[bBfFrRuU]{0,2}(?:"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
 # In Python, `//` divides. It begins a comment only where no operand is before it, or where words follow.
 _SLASHES = rb"(?:^|(?<=[;,{(\[]))\s*//|\s//(?= ?[A-Za-z]+:? [A-Za-z])"
 _COMMENT = rb"\s*/\*.*?\*/|(?:%b|(?:^|\s)(?:#+\s|/\*|<!--|-- )).*" % _SLASHES
@@ -18,6 +18,7 @@ _OPTION = rb"--?[A-Za-z][\w-]*"
 _TOKEN = rb"""(%b)|("{3}|'{3}|%b|%b|(?<=\w )%b|[-=]>|[<>=!]=+|\S)""" % (_COMMENT, _STRING, _WORD, _OPTION)
 _OPENS_BLOCK = rb"(?:\)|=>|\b(?:else|try|catch|finally|do)|^\s*(?:if|for|while)\b.*)\s*\{\s*$"
 _CONTINUES = rb"\s*(?:\.\w|&&|\|\||and\b|or\b)"
+_BLOCK_COMMENTS = {b"/*": b"*/", b"<!--": b"-->", b'"""': b'"""', b"'''": b"'''"}
 _OPENERS = (b"(", b"[", b"{")
 _CLOSERS = (b")", b"]", b"}")
 _SEPARATORS = (b",", b";")
@@ -67,6 +68,20 @@ def split_comment(text: bytes) -> tuple[bytes, bytes]:
     for comment in comments:
         text = text.replace(comment, b" ")
     return text, b" ".join(comments)
+
+
+def commented_rows(texts: Sequence[bytes]) -> set[int]:
+    """Find the lines inside of block comments and long strings whose marks have lines of their own."""
+    rows: set[int] = set()
+    start, closer = 0, None
+    for row, text in enumerate(texts):
+        if closer is None:
+            start, closer = row, _BLOCK_COMMENTS.get(text.strip())
+        elif closer in text:
+            if text.strip() == closer:
+                rows.update(range(start + 1, row))
+            closer = None
+    return rows
 
 
 def count_words(texts: Sequence[bytes]) -> int:

@@ -35,6 +35,8 @@ def extended_by(lines: Sequence[Marked], hunk: range, indexes: Iterable[int], ne
     """Find those of the lines at ``indexes`` that are only extended if ``new`` replaces the lines of ``hunk``."""
     region = _region(lines, hunk)
     old = [index for index in hunk if not lines[index].removed_by]
+    disabled = kept_words.disabled_rows(_texts(lines, old), tuple(new))
+    new = [text for row, text in enumerate(new) if row not in disabled]
     by_adders: dict[Writers, set[int]] = {}
     for index in indexes:
         by_adders.setdefault(lines[index].added_by, set()).add(index)
@@ -60,6 +62,8 @@ def _find(lines: Sequence[Marked], change_of: Callable[[Sequence[Marked], range,
         heirs = _heirs(lines, region, removers)
         old = [index for index in region if overlap(lines[index].removed_by, removers)]
         new = [index for index in region if overlap(lines[index].added_by, heirs) and not lines[index].removed_by]
+        disabled = kept_words.disabled_rows(_texts(lines, old), _texts(lines, new))
+        new = [index for row, index in enumerate(new) if row not in disabled]
         change = change_of(lines, region, adders)
         found |= _judge(lines, change, set(group), old, _texts(lines, new))
         if not found.issuperset(group):

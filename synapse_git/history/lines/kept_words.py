@@ -21,10 +21,11 @@ from synapse_git.history.lines.code_items import Item, Token
 Texts = tuple[bytes, ...]
 
 _OPERATOR_WORDS = rb"(?i:not|and|or|xor|in|is|if|else|unless|for|await|new|typeof|instanceof|lambda|yield|as)"
+_SQL_CONDITIONS = (b"WHERE", b"HAVING", b"LIMIT")
 _KEYWORDS = rb"\b(?:%b|from|import|return|raise|throw|assert|async|def|class|while|elif|with)\b" % _OPERATOR_WORDS
 _SENTENCE = rb"(?:^|\s)(?:[A-Za-z\x80-\xff]+:? ){2}[A-Za-z\x80-\xff]+[,:]?(?:\s|$)|[^.\s]\.(?:\s|\"+$|$)"
 _TABLE_ROW = rb"\|.*\|\s*"
-_CODE_SIGNS = rb"=|\w[(\[]|[;{]\s*$"
+_CODE_SIGNS = rb"=|\w[(\[]|[;{]\s*$|^\s*(?:SELECT|UPDATE|DELETE) "
 _NEGATIONS = (b"not", b"no", b"never", b"don't", b"without")
 # These join names, and compute nothing.
 _JOINERS = (b".", b":", b"=", b"->")
@@ -76,6 +77,13 @@ def extended_rows(change: Change, old: Texts, rows: tuple[tuple[int, int], ...],
     return frozenset(with_own_words | others)
 
 
+def disabled_rows(old: Texts, new: Texts) -> set[int]:
+    """Find the lines of code that ``new`` has in a block comment, if ``old`` has no such comment."""
+    if code_items.commented_rows(old):
+        return set()
+    return {row for row in code_items.commented_rows(new) if not _is_prose(new[row])}
+
+
 def _argument_rows(change: Change, rows: Iterable[tuple[int, int]]) -> set[int]:
     """Select the lines that lie inside of brackets which the change has opened. ``rows``: as in `extended_rows`."""
     outer_rows = {token.row for item in code_items.read(change.written) for token in item}
@@ -93,7 +101,7 @@ class _Authorship:
             if is_equal and not _is_chance(before, old):
                 self._inherited.update(after[new])
             elif after and not after[new]:
-                self._removals.append((after[max(new.start - 1, 0)].row, _counts(before[old])))
+                self._removals.append((after[max(new.start - 1, 0)].row, _telling(before[old])))
 
         for item in (item for token in after for item in token.items):
             if item and item[0] not in self._inherited:  # the value of a new argument may read like an old one's
@@ -111,6 +119,12 @@ class _Authorship:
 
     def is_taken_back(self, row: int, gained: Counter[bytes]) -> bool:
         return any(place == row and removed <= gained for place, removed in self._removals)
+
+
+def _telling(removed: Sequence[Token]) -> Counter[bytes]:
+    """Select the tokens whose return takes a removal back. A named argument is also back with another value."""
+    is_named_argument = _texts(removed[1:2]) in ([b"="], [b":"])
+    return _counts(removed[:2] if is_named_argument else removed)
 
 
 def _is_chance(tokens: Sequence[Token], equal: slice) -> bool:
@@ -191,7 +205,7 @@ def _are_items_without_commas(old: Item, at: int, new: Item) -> bool:
 
 def _is_operator(token: Token) -> bool:
     if token.is_word:
-        return re.fullmatch(_OPERATOR_WORDS, token.text) is not None
+        return token.text in _SQL_CONDITIONS or re.fullmatch(_OPERATOR_WORDS, token.text) is not None
     return not token.is_string and token.text not in _JOINERS
 
 

@@ -13,6 +13,7 @@ ANA, BEN, CY = (Writer((name,)) for name in ("ana", "ben", "cy"))
 
 # HEAD's text, ana's and ben's.
 EXTENSIONS = [
+    ("f(a);", "f(a, b);", "/*\n * Why.\n */\nf(a, b, c);"),
     ("f(a)", "f(a, b)", "f(a, b, a_much_longer_argument=g(1) + 2)"),
     ("f(a)", "f(a, b)", "f(a, c, b)"),
     ("f(a)", "f(a, b)", "f(not a, b)"),
@@ -36,6 +37,11 @@ EXTENSIONS = [
     ("| a |", "| a | b |", "| a | b | c |"),
 ]
 CORRECTIONS = [
+    ("", "run(a)", '"""\nrun(a, b)\n"""'),
+    ("", "run(a);", "/*\nrun(a, b);\n*/"),
+    ("", "DELETE FROM users", "DELETE FROM users WHERE expired"),
+    ("", "DELETE FROM users;", "DELETE FROM users WHERE id = 1;"),
+    ("f(a, verify=True)", "f(a)", "f(a, verify=bundle)"),
     ("", "if valid(a):", "if not valid(a):"),
     ("", "if (valid) {", "if (!valid) {"),
     ("", "if a:", "if a and b:"),
@@ -182,3 +188,16 @@ def test_the_first_writer_is_not_undone_from_under_an_extension(box):
     assert plan(repo, "ben").others == {ANA}
     assert repo.undo("ana").left
     assert repo.read("m.py") == "f(a, b, c)\n"
+
+
+def test_lines_that_a_neighbour_moves_its_own_past_are_committed_once(box):
+    first, second = "Pass several files\nif the editor can\n", "priority: how urgent\nlow or high\nor left out\n"
+    repo = Recorded(box, {"m.txt": "top\nbottom\n"})
+    repo.write("ana", "m.txt", f"top\n{first}bottom\n")
+    repo.write("ben", "m.txt", f"top\n{second}{first}bottom\n")
+    repo.write("ben", "m.txt", f"top\n{first}{second}bottom\n")
+    repo.write("cy", "m.txt", f"top\n{first}{second}escape: quote it\nbottom\n")
+    for writer, text in (("ana", first), ("ben", first + second)):
+        repo.synapse("commit", "-m", "x", "--of", writer)
+        repo.record("you")
+        assert repo.git("show", "HEAD:m.txt").strip() == f"top\n{text}bottom"
