@@ -152,7 +152,8 @@ def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
     content = b"\n" + (part.blob.content or b"")
     for line, touch_up in line_owners.touch_ups(part.file.owned.lines or ()):
         # A file that goes in as a turn left it has none of the later ones.
-        is_committed = b"\n" + line.text.rstrip(b",\r\n") in content
+        latest = line.touch_up or touch_up
+        is_committed = b"\n" + b"".join(latest.after).rstrip(b",\r\n") in content
         if is_committed and any(map(chosen, line.added_by)):
             writers |= touch_up.by
     return frozenset(writer for writer in writers if not chosen(writer))
