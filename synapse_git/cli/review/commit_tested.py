@@ -82,7 +82,10 @@ def check(
             "Bring that over as `alone` has said, then repeat the whole line. "
             f"If the commit does not need it, leave out {OPTION}",
         )
-    why = f"this commit differs from what `alone` has tested, in {output.listed(compared.differing)}"
+    paths = output.listed(compared.differing)
+    why = f"this commit differs from what `alone` has tested, in {paths}"
+    if run.tree.head != head:
+        why = f"HEAD has moved since `alone` began, and the result differs from the tested one in {paths}"
     raise _refused(why, _advice_for_difference(work, run, call))
 
 
