@@ -43,7 +43,7 @@ def missed_by(call_text: str, blocks: Sequence[ChangedBlock], lines: Sequence[by
     for block in blocks:
         was = quoted & _trigrams(block.was)
         if was - _trigrams(b"".join(lines[block.now.start : block.now.stop])):
-            scores[block] = len(was)
+            scores[block] = len(was) / max(len(block.now), 1)  # a large block would win by its size alone
     return sorted(scores, key=lambda block: -scores[block])
 
 
