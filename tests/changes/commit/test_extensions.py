@@ -201,3 +201,11 @@ def test_lines_that_a_neighbour_moves_its_own_past_are_committed_once(box):
         repo.synapse("commit", "-m", "x", "--of", writer)
         repo.record("you")
         assert repo.git("show", "HEAD:m.txt").strip() == f"top\n{text}bottom"
+
+
+def test_a_rewrap_that_stays_out_of_the_commit_is_not_named(box):
+    repo = Recorded(box, {"m.py": "f(a)\n"})
+    repo.write("ana", "m.py", "f(a, b)\n")
+    repo.write("ben", "m.py", "f(\n    a,\n    b,\n    c,\n)\n")
+    assert "formatting" not in repo.synapse("commit", "-m", "x", "--of", "ana")
+    assert repo.git("show", "HEAD:m.py").strip() == "f(a, b)"

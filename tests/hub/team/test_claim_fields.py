@@ -88,7 +88,7 @@ def test_the_example_sets_every_field():
 
 
 def test_the_commands_type_has_every_key_of_the_document():
-    assert CLAIM.document().keys() == claim_document.Claim.__annotations__.keys() - {"host"}
+    assert CLAIM.document().keys() == claim_document.Claim.__annotations__.keys() - {"host", "unconfirmed_by"}
 
 
 def test_a_restart_keeps_every_field(tmp_path):
