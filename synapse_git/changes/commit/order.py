@@ -13,7 +13,7 @@ from typing import NamedTuple
 from synapse_git.changes.commit import tied_doubts
 from synapse_git.changes.commit.planning import Plan, Request
 from synapse_git.changes.work.checkout_work import Work, by
-from synapse_git.history.lines.writers import Writers, sessions_of
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writers, sessions_of
 
 # Among more agents, the number of groups is too large, and only single agents are tried.
 _MAX_COMBINED = 4
@@ -58,7 +58,8 @@ class Trials:
         own, others = list(self._request.writers), list[str]()
         is_exact = True
         while (plan := self.plan([*own, *others])).ties:
-            more = [name for name in _agents(plan.others) if name not in own and name not in others]
+            tied_to = _agents(plan.others | self._corrected_agents(plan))
+            more = [name for name in tied_to if name not in own and name not in others]
             if not more:
                 return None
             others += more
@@ -77,6 +78,12 @@ class Trials:
             plan = tied_doubts.plan(self._as_seen_by(writers), request)
             self._plans[key] = plan._replace(ties=[tie for tie in plan.ties if tie.reason not in self._ignored])
         return self._plans[key]
+
+    def _corrected_agents(self, plan: Plan) -> Writers:
+        """A tie to the person may be one to a correction, which goes in with the commit of the corrected agent."""
+        if not self._work.corrected_agents or PERSON not in plan.others:
+            return NOBODY
+        return NOBODY.union(*(line.corrects for cut in plan.cuts for line in cut.lines))
 
     def _as_seen_by(self, writers: Sequence[str]) -> Work:
         """Each agent's commit takes the person's corrections of its lines. A trial must leave no trace of that."""

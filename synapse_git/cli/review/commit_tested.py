@@ -86,6 +86,8 @@ def check(
     why = f"this commit differs from what `alone` has tested, in {paths}"
     if run.tree.head != head:
         why = f"HEAD has moved since `alone` began, and the result differs from the tested one in {paths}"
+    if len(call.writers) > 1 and not (call.paths or run.submodules):  # the line's `alone` may name other writers
+        raise _refused(why, f"Test again, then commit: {test}")
     raise _refused(why, _advice_for_difference(work, run, call))
 
 

@@ -259,6 +259,30 @@ def test_a_script_right_after_a_neighbours_edit_keeps_its_line(box, claude):
     assert "+LIMIT = 9" in box.done("synapse-git", "diff", scripter.name)
 
 
+def test_a_commit_that_builds_on_your_correction_waits_for_the_corrected_agent(box, repo):
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    first, second = working(box), working(box)
+    first.edit("src/a.py", "a = 1\n", "a = 1\nSIZES = [3]\n")
+    first.run("true")
+    box.write("src/a.py", "a = 1\nSIZES = [4]\n")
+    second.edit("src/a.py", "SIZES = [4]", "SIZES = [4, 5]")
+    waiting = asks(second, "-m second")
+
+    first.run("synapse-git commit -m first")
+
+    assert waiting.output().endswith("exit 0\n")
+    assert not box.done("git", "status", "--porcelain")
+
+
+def test_naming_a_working_partner_is_answered_with_a_command_that_works(box, circle):
+    first, second = circle
+    first.event("Stop")
+    second.edit("tax.py", "return 7", "return 19")
+    first.event("UserPromptSubmit", prompt="commit it")
+    refusal = refused(second, f"-m both --of {first.name} --of {second.name} -- tax.py")
+    assert "Commit without --of" in refusal and f"--of {first.name}" not in refusal
+
+
 def test_the_trailers_of_a_joint_message_stand_last_and_once():
     messages = ["feat: tax\n\nWhy.\n\nCo-authored-by: A <a@b>\n", "fix: price\n\nRefs: 7\nCo-authored-by: A <a@b>"]
     assert joint.message(messages) == "feat: tax\n\nWhy.\n\nfix: price\n\nCo-authored-by: A <a@b>\nRefs: 7"

@@ -30,7 +30,7 @@ def tell(guard: Guard, agent: str, here: Checkout) -> None:
         has_asked = own is not None and own.phase != "refused"
         if not text and not has_asked and request.head == refs.head(here.git_dir):
             text = (
-                f"{texts.said(request.agent)} has built on your work, and its commit waits for yours. "
+                f"The work of {texts.said(request.agent)} is tied to yours, so its commit waits for yours. "
                 "If your task includes a commit, use `synapse-git commit` when you are ready."
             )
         key = f"commit of {request.agent} waits at {request.head}"

@@ -177,6 +177,12 @@ def commit_own_lines(commit: Commit) -> str:
     return f"Commit only your own lines:  {command}"
 
 
+def commit_in_order(commit: Commit) -> str:
+    """For an agent that has named a working partner, whose work goes in only at its own request."""
+    command = commit_lines(commit.place, commit.options._replace(selection=()), ())
+    return f"Commit without --of. Work that is tied goes in together once both of you have asked:  {command}"
+
+
 def commit_with_partners(commit: Commit, partners: Sequence[str]) -> str:
     """Where one agent has rewritten another's lines, neither's changes can be committed alone."""
     selection = [word for name in (commit.place.agent, *partners) for word in ("--of", name)]

@@ -149,6 +149,8 @@ def _to_commit_own(change: GitChange, holders: Holders, held: Collection[str]) -
     partners = {owner for file in work.files if file.path in holders for owner in file.joined}
     if partners and all(partner.relation is Relation.IDLE for partner in partners):
         return [advice.commit_with_partners(work, sorted({partner.name for partner in partners}))]
+    if "--of" in work.options.selection and any(partner.relation is Relation.WORKING for partner in partners):
+        return [advice.commit_in_order(work)]
     is_only_lines = not change.problem or _lines_say_it_all(change.problem, held, holders)
     has_free_others = not set(held).issuperset(holders)
     if _advises_own_lines(work, holders) and (is_only_lines or has_free_others):
