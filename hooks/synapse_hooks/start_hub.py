@@ -124,7 +124,7 @@ def _for_git(request: bytes, name: str, pid: str, env: Mapping[str, str], *, lat
         env = checkout_ids.under(env, here.outer.common_dir)
         return _ask(request, env, _LATE_S if late else HOOK_DEADLINE_SECONDS, float("inf"))
     except HubUnreachable as error:
-        return _without_hub(name, pid, str(error), here, env)
+        return _without_hub(name, pid, error, here, env)
 
 
 def _ask(request: bytes, env: Mapping[str, str], ping_s: float, deadline: float) -> str:
@@ -207,7 +207,7 @@ def _post(target: str, body: bytes, env: Mapping[str, str], timeout_s: float, de
     return said.body
 
 
-def _without_hub(hook: str, pid: str, why: str, here: Checkout, env: Mapping[str, str]) -> str:
+def _without_hub(hook: str, pid: str, why: HubUnreachable, here: Checkout, env: Mapping[str, str]) -> str:
     """Nobody can tell whether others work on what this changes."""
     here.outer.settings = git_config.of_hook(env).settings
     reason, wanted = env.get("SYNAPSE_OVERRIDE", "").strip(), guard_settings.of(here.outer)
@@ -221,7 +221,9 @@ def _without_hub(hook: str, pid: str, why: str, here: Checkout, env: Mapping[str
         return f"ok\nsynapse-git: {why}\nThis change is allowed unchecked, and is recorded in {path}"
     meeting_place = hub_process.pipes_dir(hub_process.state_dir(env))
     help_ = f"If the hub hangs: {RESTART_HUB}    To diagnose: synapse-git doctor"
-    if os.path.isdir(meeting_place) and not os.access(meeting_place, os.W_OK):
+    if isinstance(why, AnotherHub):  # a new hub would be in the way of the lost state directory
+        help_ = "To diagnose: synapse-git doctor"
+    elif os.path.isdir(meeting_place) and not os.access(meeting_place, os.W_OK):
         help_ = (
             f"This shell may not write to {meeting_place}, so it cannot start a hub either. If it runs in a sandbox, "
             "run outside of it: synapse-git hub start"
