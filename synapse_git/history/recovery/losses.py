@@ -92,6 +92,7 @@ def grouped(store: Store, entries: Iterable[Stored]) -> list[Loss]:
     for one in entries:
         victims = tuple(names(one.entry.victims or one.entry.displaced))
         writer = replace(one.entry.writer, seen=0.0, how="probably" if one.entry.writer.is_guess else "sure")
+        writer = replace(writer, by_script=False)  # one call sets that only for source files
         kind = "lost" if one.entry.victims else "stashed"
         groups.setdefault((one.worktree, writer, victims, kind), []).append(one)
     return [
