@@ -137,6 +137,7 @@ class CommitInOrder:
                 time.sleep(_POLL_S)
             except Refused:  # a hub of an earlier release lacks the route
                 break
+        output.message("note: this commit cannot wait for other agents, since the hub has not taken its request")
         return Blocked() if self._wait.plan.ties else Ready()
 
     def _keep_waiting(self, waiting: Waiting, left_s: float) -> None:
