@@ -11,8 +11,8 @@ from synapse_git.changes.undo_key import reasons, ways_on
 from synapse_git.changes.undo_key.ways_on import Way, WaysOn
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import YOU
-from synapse_git.views.replies.actions import ActionReply
-from synapse_hub.service.page.targets import UndoTarget
+from synapse_git.protocol.actions import ActionReply
+from synapse_hub.work_services.page.targets import UndoTarget
 
 _MAX_REASONS = 6
 _MAX_STAKES = 12

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.undo.request import LineRange, Offer, Request
+from synapse_git.protocol.review import ShownFile, ShownHunk
 from synapse_git.views import hunk_states, shown_changes
-from synapse_git.views.replies.review import ShownFile, ShownHunk
 from synapse_git.views.shown_changes import Shown
 from synapse_hub.core.refusals import Rejected
 

@@ -22,14 +22,14 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.history.recovery import losses
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
+from synapse_git.protocol.overview import Loss
 from synapse_git.views import branch_states, happenings, lost_commits
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.happenings import Happening
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.overview import Loss
 from synapse_hub.core.events import WorktreeRegistered
-from synapse_hub.service.overview.news import shown_paths
-from synapse_hub.service.overview.refreshed import Refreshed, Source
+from synapse_hub.service.shown_paths import shown_paths
+from synapse_hub.work_services.overview.refreshed import Refreshed, Source
 
 _MAX_LOSSES = 20
 _MAX_HAPPENINGS = 200

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.undo_key import reasons, standing_undos
 from synapse_git.changes.undo_key.redo_request import RedoRequest
+from synapse_git.protocol.actions import ActionReply
 from synapse_git.views import review
-from synapse_git.views.replies.actions import ActionReply
-from synapse_hub.service.page import wording
-from synapse_hub.service.undoing import Undoing
+from synapse_hub.work_services.page import wording
+from synapse_hub.work_services.undoing import Undoing
 
 
 def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
-from itertools import islice
+from collections.abc import Sequence
 
 from synapse_git.base import texts, unchecked_changes
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import HUB_AGENT
-from synapse_git.base.repo_paths import WirePath, from_wire, show
+from synapse_git.base.repo_paths import WirePath
+from synapse_git.protocol.overview import News
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.overview import News
 from synapse_hub.core.events import (
     ClaimDenied,
     ClaimReleased,
@@ -25,8 +24,8 @@ from synapse_hub.core.events import (
     TaskHandedOff,
     WorkLost,
 )
+from synapse_hub.service.shown_paths import shown_paths
 
-SHOWN_PATHS = 12
 # From so many characters on, news name a file without its directories.
 _LONG_PATH = 40
 
@@ -106,8 +105,3 @@ def _holders(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSee
     return (
         f"{texts.few(names, 2)} {verb if len(names) == 1 and names != ['you'] else {'is': 'are', 'was': 'were'}[verb]}"
     )
-
-
-def shown_paths(paths: Iterable[WirePath]) -> list[str]:
-    """Format the first few paths for display."""
-    return [show(from_wire(path)) for path in islice(paths, SHOWN_PATHS)]

@@ -19,8 +19,8 @@ from synapse_git.history.recording.recorder import CauseOf, Change, Recorder
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.service import undo_memory
 from synapse_hub.watch.histories import Histories
+from synapse_hub.work_services import undo_memory
 
 
 class Undoing(NamedTuple):

@@ -11,12 +11,12 @@ import time
 
 from synapse_git.base.repo_paths import from_wire, to_bytes
 from synapse_hub.service.checkout_memory import WatchState
-from synapse_hub.service.conflict_watch import ConflictWatch
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
 from synapse_hub.service.worktrees import GUARD, in_use
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
+from synapse_hub.work_services.conflict_watch import ConflictWatch
 
 # How often to look without any news, and how long to rest after each look, in seconds.
 _IDLE_S = 1.0

@@ -18,12 +18,12 @@ from synapse_git.changes.undo_key.ways_on import Attempt, Way
 from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
+from synapse_git.protocol.actions import ActionReply, OtherAnswer
+from synapse_git.protocol.review import Diff
 from synapse_git.views import review, shown_changes
-from synapse_git.views.replies.actions import ActionReply, OtherAnswer
-from synapse_git.views.replies.review import Diff
-from synapse_hub.service.page import targets, wording
-from synapse_hub.service.page.targets import Click, Stale, UndoTarget
-from synapse_hub.service.undoing import Undoing
+from synapse_hub.work_services.page import targets, wording
+from synapse_hub.work_services.page.targets import Click, Stale, UndoTarget
+from synapse_hub.work_services.undoing import Undoing
 
 _STALE = ActionReply(
     "stale", "Nothing was undone", ["This has changed since the page showed it. Check it as it is now, and try again."]

@@ -17,11 +17,11 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.constants import ALLOW_SECONDS, LANDING, NOTICE_COALESCE_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire
+from synapse_git.protocol.items import Item, Kind
+from synapse_git.protocol.overview import News
 from synapse_git.repo import git, git_config, settings
 from synapse_git.views import marks, refusals, worktree_rows
-from synapse_git.views.items import Item, Kind
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.overview import News
 from synapse_hub.core.events import (
     ClaimDenied,
     Event,
@@ -29,9 +29,9 @@ from synapse_hub.core.events import (
     MessageSent,
 )
 from synapse_hub.core.state import State
-from synapse_hub.service.overview.attention import Attention
-from synapse_hub.service.overview.news import news
 from synapse_hub.threads import in_own_thread, in_thread
+from synapse_hub.work_services.overview.attention import Attention
+from synapse_hub.work_services.overview.news import news
 
 _MOST_SAID = 1000
 # What is older than this when the hub starts is no news any more.

@@ -14,28 +14,28 @@ from synapse_git.agents import agent_names
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
 from synapse_git.base.repo_paths import from_wire
-from synapse_git.merging.outlines.outline import Machine
+from synapse_git.protocol.items import Item, ListedItem
+from synapse_git.protocol.machines import RemoteMachine
+from synapse_git.protocol.outline import Machine
+from synapse_git.protocol.overview import Activity, Snapshot, Span, Unfinished
 from synapse_git.views import conflict_items, team_work
-from synapse_git.views.items import Item, ListedItem
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.machines import RemoteMachine
-from synapse_git.views.replies.overview import Activity, Snapshot, Span, Unfinished
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.changes import Changes
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.overview import waits
-from synapse_hub.service.overview.attention import Attention
-from synapse_hub.service.overview.day import MOST_SPANS, Day
-from synapse_hub.service.overview.details import DetailReader, Details, Location
-from synapse_hub.service.overview.news import SHOWN_PATHS
-from synapse_hub.service.overview.places import Places, clock_ahead
-from synapse_hub.service.overview.spelling import ViewSpelling
 from synapse_hub.service.scratch_worktrees import is_scratch
+from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.service.unfinished_tasks import UnfinishedTasks
 from synapse_hub.service.waiters import Waiters
 from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.threads import in_own_thread
+from synapse_hub.work_services.overview import waits
+from synapse_hub.work_services.overview.attention import Attention
+from synapse_hub.work_services.overview.day import MOST_SPANS, Day
+from synapse_hub.work_services.overview.details import DetailReader, Details, Location
+from synapse_hub.work_services.overview.places import Places, clock_ahead
+from synapse_hub.work_services.overview.spelling import ViewSpelling
 from synapse_hub.writer import Hub
 
 _DAY_S = 86_400.0

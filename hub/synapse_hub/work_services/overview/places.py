@@ -16,19 +16,19 @@ from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_
 from synapse_git.changes.work.summary import Summary
 from synapse_git.history.lines.writers import YOU
 from synapse_git.merging import wording
-from synapse_git.merging.conflict import Conflict
+from synapse_git.protocol.conflict import Conflict
+from synapse_git.protocol.items import Item, Kind
+from synapse_git.protocol.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Work
+from synapse_git.protocol.rows import Wait
+from synapse_git.protocol.worktrees import RunningWait
 from synapse_git.views import conflict_items, needs_you, other_sides, worktree_rows
 from synapse_git.views.branch_states import BranchState
-from synapse_git.views.items import Item, Kind
-from synapse_git.views.replies.overview import Agent, Ask, ChangedFile, Place, PlaceConflict, Task, Work
-from synapse_git.views.replies.rows import Wait
-from synapse_git.views.replies.worktrees import RunningWait
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.overview.day import Day
-from synapse_hub.service.overview.details import CheckoutDetails, Details
-from synapse_hub.service.overview.news import SHOWN_PATHS
+from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.team.lease_cache import LeaseCache
+from synapse_hub.work_services.overview.day import Day
+from synapse_hub.work_services.overview.details import CheckoutDetails, Details
 from synapse_hub.writer import Hub
 
 _RECENT_EDITS = 300

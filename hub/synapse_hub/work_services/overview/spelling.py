@@ -8,8 +8,8 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from synapse_git.protocol.overview import Place, Snapshot
 from synapse_git.repo.spelling import Spelling
-from synapse_git.views.replies.overview import Place, Snapshot
 
 _PATIENCE_S = 2.0
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import time
 
-from synapse_git.views.replies.worktrees import RunningWait
+from synapse_git.protocol.worktrees import RunningWait
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.overview.day import Day, Wait
-from synapse_hub.service.overview.places import clock_ahead
 from synapse_hub.service.waiters import Waiters
 from synapse_hub.team.lease_cache import LeaseCache
+from synapse_hub.work_services.overview.day import Day, Wait
+from synapse_hub.work_services.overview.places import clock_ahead
 from synapse_hub.writer import Hub
 
 _AFTER_REFUSAL_S = 600.0

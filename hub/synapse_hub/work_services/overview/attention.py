@@ -14,18 +14,18 @@ from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import files, layout
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.landing.model import activity, results
+from synapse_git.protocol.items import Item
+from synapse_git.protocol.worktrees import RunningWait
 from synapse_git.views import backlog, branch_states, colleague_messages, conflict_items, needs_you, wait_items
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.colleague_messages import UnreadMessage
 from synapse_git.views.conflict_items import Predicted
-from synapse_git.views.items import Item
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.worktrees import RunningWait
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.overview.refreshed import Refreshed, Source
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.waiters import Waiters
 from synapse_hub.threads import in_own_thread
+from synapse_hub.work_services.overview.refreshed import Refreshed, Source
 from synapse_hub.writer import Hub
 
 _PATIENCE_S = 2.0

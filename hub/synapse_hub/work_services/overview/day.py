@@ -8,9 +8,9 @@ from contextlib import closing
 import msgspec
 
 from synapse_git.agents import agent_names
+from synapse_git.protocol.overview import News
 from synapse_git.views import refusals
 from synapse_git.views.reader import Reader
-from synapse_git.views.replies.overview import News
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -28,7 +28,8 @@ from synapse_hub.core.events import (
     kind_of,
 )
 from synapse_hub.journal.sqlite_store import open_reader, read
-from synapse_hub.service.overview.news import news, shown_paths
+from synapse_hub.service.shown_paths import shown_paths
+from synapse_hub.work_services.overview.news import news
 
 # How far back the journal is read for a first look, and how much of the day is told.
 _MOST_EVENTS = 20_000
