@@ -119,7 +119,7 @@ def _stalled_by(command: TakeClaim) -> frozenset[str]:
     stalled = {command.agent, *command.within}
     if command.process and agent_names.is_session(command.agent):
         # A session waits for its subagent, whose run has no time limit.
-        stalled.add(command.agent.partition(agent_names.SUBAGENT)[0])
+        stalled.add(agent_names.session_of(command.agent))
     return frozenset(stalled)
 
 

@@ -39,7 +39,7 @@ class AgentStates:
 
     def of(self, name: str) -> AgentState:
         """A subagent has its session's."""
-        return self.known.get(name.partition(agent_names.SUBAGENT)[0], AgentState())
+        return self.known.get(agent_names.session_of(name), AgentState())
 
 
 def read(env: Mapping[str, str], actors: KnownActors | None = None) -> AgentStates:

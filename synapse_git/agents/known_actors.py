@@ -64,7 +64,7 @@ class KnownActors:
 
     def get(self, name: str) -> Actor | None:
         """Find the session with this name, or that of this subagent."""
-        return self._records.get(name.partition(SUBAGENT)[0])
+        return self._records.get(agent_names.session_of(name))
 
     def key_of(self, name: str) -> str:
         """Return `Actor.key`. A subagent, and an agent without a session, is known by its name."""
@@ -82,7 +82,7 @@ class KnownActors:
     def state(self, name: str) -> ActorState:
         """Tell whether an agent has ended. A chosen name is open until a hook reports its end."""
         if not agent_names.is_session(name):
-            is_open = self._chosen.get(name.partition(SUBAGENT)[0], True)
+            is_open = self._chosen.get(agent_names.session_of(name), True)
             return ActorState.OPEN if is_open else ActorState.AWAY
         actor = self.get(name)
         if actor is None:
@@ -93,7 +93,7 @@ class KnownActors:
 
     def activity(self, name: str) -> Activity:
         """Tell what an agent that has not ended is doing."""
-        session = name.partition(SUBAGENT)[0]
+        session = agent_names.session_of(name)
         if self.is_at_work(session):
             return Activity.WORKING if self.is_in_turn(name) else Activity.WAITING
         return Activity.WAITING if self._waits(session) or self._is_waking(session) else Activity.IDLE

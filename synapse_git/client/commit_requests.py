@@ -78,7 +78,7 @@ class CommitRequest(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     def is_called_off(self, env: Mapping[str, str]) -> bool:
         """Has the person told the agent anything since, or given its task to another?"""
-        task = agent_tasks.of(env, self.agent.partition(agent_names.SUBAGENT)[0])
+        task = agent_tasks.of(env, agent_names.session_of(self.agent))
         return task is not None and (task.request_start > self.terms.at or bool(task.taken_by))
 
 

@@ -53,7 +53,7 @@ def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[Comm
             entries += [stored.entry for stored in work.store.latest_entries_of(work.worktree, file.path, _MAX_ENTRIES)]
 
     def first_write(request: CommitRequest) -> float:
-        task = agent_tasks.of(env, request.agent.partition(agent_names.SUBAGENT)[0])
+        task = agent_tasks.of(env, agent_names.session_of(request.agent))
         times = [entry.at for entry in entries if by(request.agent)(entry.writer)]
         in_task = [at for at in times if task and at >= task.request_start]
         return min(in_task) if in_task else max(times, default=request.terms.at)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.history.storage import makers, turns
@@ -20,12 +20,12 @@ def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
 
     An empty ``agent`` is the person.
     """
-    name = agent.partition(SUBAGENT)[0]
+    name = session_of(agent)
     session = actors.get(name)
     turn = turns.newest(work.store, name) if agent else None
 
     def is_own(maker: Maker) -> bool:
-        if actors.key_of(agent.partition(SUBAGENT)[0]) in maker.partners:
+        if actors.key_of(session_of(agent)) in maker.partners:
             return True
         is_of_earlier_session = session and maker.session not in ("", session.key)  # names are reused
         return is_called(maker.agent, agent) and not is_of_earlier_session

@@ -15,5 +15,5 @@ def is_approved(
 ) -> bool:
     """Has the running ``call`` an approval for these files? An ended session's work counts as the person's."""
     is_open = writer != PERSON and KnownActors(env).state(writer) is ActorState.OPEN
-    holder = writer.partition(agent_names.SUBAGENT)[0] if is_open else PERSON
+    holder = agent_names.session_of(writer) if is_open else PERSON
     return pending_calls.has_yes(env, call, consent.about_work(holder, degree, root, paths))

@@ -85,6 +85,6 @@ def writer_of(context: Context, remark: Comment) -> Recipient:
 def named(context: Context, name: str) -> Recipient:
     """Raises: UsageError, for a name that may be mistyped, or of an agent without hooks."""
     sessions = [session.name for session in agent_names.sessions(context.hub) if session.pid]
-    if name.partition(agent_names.SUBAGENT)[0] not in sessions and not agent_tasks.of(context.hub, name):
+    if agent_names.session_of(name) not in sessions and not agent_tasks.of(context.hub, name):
         raise UsageError(f"no agent with hooks is called {texts.shell(name)}. To see the names: synapse-git status")
     return comment_delivery.resolve(context.hub, name)

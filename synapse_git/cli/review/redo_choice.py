@@ -129,7 +129,7 @@ def _is_meant_in(context: Context, session: str, undo: StandingUndo) -> bool:
 
 def _of_session(context: Context, work: Work, undos: Sequence[StandingUndo], actor: str) -> list[StandingUndo]:
     """An earlier session may have had the agent's name."""
-    session = next_turn.session_of(work.store, actor, context.hub)
+    session = next_turn.session_id(work.store, actor, context.hub)
     starts = [turn.start for turn in turns.of(work.store, actor) if turn.session == session]
     began = min(starts, default=0.0)
     return [undo for undo in undos if undo.actor and agent_names.related(undo.actor, actor) and undo.at >= began]

@@ -72,5 +72,5 @@ def read(common_dir: str) -> list[CommandSpan]:
 
 def _session_of(agent: str) -> str:
     """Return a name such as ``claude-2``, or ''. A command may go by any other name without its call doing so."""
-    session = agent.partition(agent_names.SUBAGENT)[0]
+    session = agent_names.session_of(agent)
     return session if agent_names.is_session(session) and session.partition("-")[2].isdigit() else ""

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import sqlite_files
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turns import Turn
@@ -76,7 +76,7 @@ def _turn_at(starts: Mapping[str, Sequence[float]], stored: Stored) -> tuple[str
     """The session that made the change, and how many of its turns had begun by then. 0 for none."""
     if not stored.entry.writer.agents:
         return "", 0
-    session = stored.entry.writer.agents[0].partition(SUBAGENT)[0]
+    session = session_of(stored.entry.writer.agents[0])
     return session, bisect_right(starts.get(session, ()), stored.entry.at)
 
 

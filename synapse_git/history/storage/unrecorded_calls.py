@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
-from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.agents.agent_names import SUBAGENT, session_of
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.turns import Turn
 
@@ -33,7 +33,7 @@ def pending_since(store: Store) -> float | None:
 
 def note_failure(store: Store, agent: str, at: float) -> None:
     """Remember that a call which ``agent`` was running at that time could not be recorded."""
-    session = agent.partition(SUBAGENT)[0]
+    session = session_of(agent)
     store.put_fact(_FAILED_CALL, f"{session}{SUBAGENT}{at}", msgspec.msgpack.encode(at))
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from synapse_git.agents.agent_names import session_of
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.sessions import terminals
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 
 
 def is_attended(sessions: Sessions, run: HookRun) -> bool:
@@ -13,7 +14,7 @@ def is_attended(sessions: Sessions, run: HookRun) -> bool:
     dialect = DIALECTS[run.event.harness]
     if dialect.says_if_attended:
         return run.attended
-    return terminals.serves_chat(sessions.pid_of(top(run.agent)), dialect)
+    return terminals.serves_chat(sessions.pid_of(session_of(run.agent)), dialect)
 
 
 def can_confirm(sessions: Sessions, run: HookRun) -> bool:

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from synapse_git.agents.agent_names import session_of
 from synapse_git.history.storage.records import FileState
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.sessions.registry import top
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 
 def keep_writers(guard: Guard, run: HookRun) -> None:
     """Call this at each hook in such a worktree. It acts at the first, before any tool. Raises: CheckoutError."""
-    session, copy = top(run.agent), run.home
+    session, copy = session_of(run.agent), run.home
     known = guard.sessions.get(session)
     if not copy or not known or copy.root in known.made:
         return

@@ -6,11 +6,12 @@ import os
 import time
 
 from synapse_git.agents import agent_tasks
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.agent_tasks import AgentTask, Question
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.open_calls import OpenCalls
 from synapse_hub.guard.dialects.agent_event import Moment
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 
 
 class Questions:
@@ -29,7 +30,7 @@ class Questions:
             self.goes_on(run.agent)
 
     def _ask(self, run: HookRun) -> None:
-        session = top(run.agent)
+        session = session_of(run.agent)
         known = agent_tasks.of(self._env, session) or AgentTask(working=True, since=time.time())
         if not run.home or known.question:
             return
@@ -40,7 +41,7 @@ class Questions:
 
     def goes_on(self, agent: str) -> None:
         """A hook of ``agent`` has run. That of a subagent which works in the background answers nothing."""
-        session = top(agent)
+        session = session_of(agent)
         askers = self._askers.get(session)
         if askers and agent != session and agent not in askers:
             return

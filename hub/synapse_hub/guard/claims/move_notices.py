@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Collection, Sequence
 
 from synapse_git.agents import agent_names
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.history.storage import landing_journal, makers
 from synapse_git.repo import checkout, refs
@@ -20,7 +21,7 @@ from synapse_hub.guard.claims.checks import Action
 from synapse_hub.guard.claims.finished import Ending
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Committed
 from synapse_hub.guard.sessions.notices import Notices
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
@@ -57,11 +58,11 @@ class MoveNotices:
         for claim in self._services.claims.around(here.namespace(), here.tree()):
             if claim.owner != commit.agent and commit.touches(claim):
                 held = [*filter(Paths(claim.scope()).touch, sorted(commit.files))]
-                claimed[top(claim.owner)].update(held)
+                claimed[session_of(claim.owner)].update(held)
                 self._tell_owner(here, commit, tip, claim.owner, held, by_edits=claim.kind is ClaimKind.AUTOMATIC)
         # Only one of a shared file's writers has its claim.
         for agent in self._sessions.in_checkout(here.root):
-            if agent == top(agent) and not agent_names.related(agent, commit.agent):
+            if agent == session_of(agent) and not agent_names.related(agent, commit.agent):
                 unclaimed = sorted(set(commit.files) - claimed[agent])
                 self._tell_owner(here, commit, tip, agent, self._written_by(agent, here, unclaimed), by_edits=True)
 
@@ -73,7 +74,7 @@ class MoveNotices:
         if not files or (not commit.agent and self._work.runs(owner)):
             return
         maker = makers.of(self._work.histories.of(here).store, "commit", tip)
-        if maker and self._sessions.actors.key_of(top(owner)) in maker.partners:
+        if maker and self._sessions.actors.key_of(session_of(owner)) in maker.partners:
             return  # it hears of a joint commit from its own command
         who = "The user" if commit.agent == agent_names.person(self._sessions.env) else commit.agent
         self._sessions.notices.post(owner, Committed(here.root, owner, tuple(files), who or "Somebody", tip, by_edits))

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from weakref import WeakKeyDictionary
 
 from synapse_git.agents import consent
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import Degree
 from synapse_git.history.lines.line_matching import unwrapped
 from synapse_git.history.recording.recorder import Change, Recorder
@@ -19,7 +20,6 @@ from synapse_hub.core.foreign_edits import Seen
 from synapse_hub.guard.claims.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LossReports
-from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.service import claimed_files
@@ -98,7 +98,8 @@ class Publisher:
         if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
             return False
         calls = self._approved_calls(agents, change.entry.at)
-        written = [consent.about_work(top(claim.owner), Degree.KEEP, here.root, [change.path]) for claim in claims]
+        holders = [session_of(claim.owner) for claim in claims]
+        written = [consent.about_work(holder, Degree.KEEP, here.root, [change.path]) for holder in holders]
         if all(is_approved(self._lines.sessions.env, calls, stake, change.entry.at) for stake in written):
             return True
         if any(self._lines.lent_for_edit(agent, here, [here.spell(change.path)]) for agent in agents):

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from synapse_git.agents import agent_tasks, ended_holders, pending_calls
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.turns import whereabouts
@@ -22,7 +23,7 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.claims.handoffs import Handoffs
 from synapse_hub.guard.sessions import mail_delivery
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.takeover_consent import TakeoverConsent
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
@@ -52,7 +53,7 @@ class Takeovers:
     def take_over(self, here: Checkout, actor: str, name: str) -> TakenOver:
         """Give the session of ``actor`` the task of the session ``name``. Raises: Rejected, SynapseError."""
         self._consent.check_takeover(actor, name)
-        successor, env = top(actor), self._sessions.env
+        successor, env = session_of(actor), self._sessions.env
         task = agent_tasks.of(env, name)  # once its claims are gone, an ended session may be forgotten
         giver_key = self._sessions.actors.key_of(name)
         held = self._held(here, name)

@@ -9,19 +9,19 @@ from contextlib import suppress
 import psutil
 
 from synapse_git.agents.actor import Actor
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.programs import program_of
 from synapse_git.base import processes
 from synapse_git.client.hook_protocol import AGENT_HOOK
 from synapse_hub.guard.rules.model.facts import ForeignProcess, SignalledProcesses
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.shell.model.effects import Signals
 from synapse_hub.guard.shell.processes import process_search
 
 
 def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[SignalledProcesses]:
     """Sort the signal's targets by owner. A process that may be the caller's, or is no agent's, is left out."""
-    caller = top(scene.agent)
+    caller = session_of(scene.agent)
     if not scene.home and not scene.sessions.places_of(caller):
         return  # the session has never worked in a guarded checkout
     live = [session for session in scene.sessions.known() if not session.is_over()]
@@ -52,7 +52,7 @@ def _owners(process: psutil.Process, live: Sequence[Actor], caller: str) -> set[
     for ancestor in (process, *process.parents()):
         if ancestor.pid == os.getpid():
             return set()  # the hub's own children, whoever has started the hub
-        names = {top(session.name) for session in live if session.pid == ancestor.pid}
+        names = {session_of(session.name) for session in live if session.pid == ancestor.pid}
         if names and caller in _started_by(ancestor, live):
             return {caller}  # an agent that the caller has started is the caller's to stop
         if names:
@@ -70,7 +70,7 @@ def _started_by(process: psutil.Process, live: Sequence[Actor]) -> set[str]:
     names = set()
     for session in live:
         if env.get("SYNAPSE_AGENT") == session.name:
-            names.add(top(session.name))
+            names.add(session_of(session.name))
         program = program_of(session.name)
         for variable in program.session_variables if program else ():
             if env.get(variable) and env[variable] in (session.id, session.first_id):

@@ -117,7 +117,7 @@ class NoticeFiles:
         return False
 
     def _path(self, agent: str) -> str:
-        session = agent.partition(agent_names.SUBAGENT)[0]
+        session = agent_names.session_of(agent)
         return f"{self._folder}/{_digest(session)}-{_digest(agent)}.json"
 
 

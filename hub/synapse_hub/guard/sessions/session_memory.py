@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 
 import msgspec
 
-from synapse_git.agents.agent_names import SUBAGENT
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import hub_process, texts, versioned_files
 from synapse_git.base.versioned_files import Format, NewerFormat
 
@@ -124,7 +124,7 @@ class SessionMemory:
             FORMAT.remove(self._path(session))
 
     def _file_of(self, agent: str) -> _SessionFile:
-        session = agent.partition(SUBAGENT)[0]
+        session = session_of(agent)
         return self._files.get(session) or _SessionFile(session)
 
     @contextmanager

@@ -5,13 +5,14 @@ from __future__ import annotations
 import time
 
 from synapse_git.agents import agent_tasks, pending_calls
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import Stake, Topic
 from synapse_git.agents.programs import program_of
 from synapse_git.base import texts
 from synapse_hub import asking_call
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 
 _WILL_BE_TOLD = "That session will be told."
 
@@ -30,7 +31,7 @@ class TakeoverConsent:
         """
         sessions, shown = self._sessions, texts.said(name)
         task = agent_tasks.of(sessions.env, name)
-        if name != top(name) or name == top(actor) or not (task or sessions.get(name)):
+        if name != session_of(name) or name == session_of(actor) or not (task or sessions.get(name)):
             detail = f"{shown} is not another agent's session on this machine"
             raise Rejected("NOT_OWNER", detail, "To see the sessions: synapse-git status")
         members = (name, *sessions.subagents_of(name))
@@ -41,7 +42,7 @@ class TakeoverConsent:
         if sessions.is_left_over([name], actor) and program_of(name) == program_of(actor):
             earlier = sessions.get(name)
             # Its prompts may be about any checkout in which it has been.
-            if not earlier or set(earlier.places) <= {*earlier.made, *sessions.places_of(top(actor))}:
+            if not earlier or set(earlier.places) <= {*earlier.made, *sessions.places_of(session_of(actor))}:
                 return None
         question = (
             f"{texts.said(actor)} would take over the task of {shown}: it gets the uncommitted work and the claims, "
@@ -57,9 +58,9 @@ class TakeoverConsent:
     def check_forced_release(self, actor: str, claim: Claim) -> None:
         """An agent with hooks needs a yes to force the claim of another open session with hooks. Raises: Rejected."""
         holder, sessions = claim.owner, self._sessions
-        if top(holder) == top(actor) or not sessions.has_hooks(actor):
+        if session_of(holder) == session_of(actor) or not sessions.has_hooks(actor):
             return
-        if sessions.has_hooks(holder) and self._is_open(top(holder)):
+        if sessions.has_hooks(holder) and self._is_open(session_of(holder)):
             taken = f"task {texts.said(claim.task_id)} away from {texts.said(holder)}"
             question = f"{texts.said(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
             self._require_yes(actor, Stake(question, Topic.TASK, ids=(f"release {claim.key} of {holder}",)))

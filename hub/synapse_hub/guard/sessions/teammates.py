@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.actor import OVER, Actor
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import processes
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 
 _MAX_TEAMMATES = 200
 
@@ -29,7 +30,7 @@ def as_subagent(sessions: Sessions, event: AgentEvent, hook_pid: int) -> AgentEv
 
 def has_own_process(sessions: Sessions, agent: str) -> bool:
     """Is it a subagent that runs outside its session's process? Then it neither stops nor ends with a turn there."""
-    lead = sessions.get(top(agent))
+    lead = sessions.get(session_of(agent))
     if lead is None or not lead.teammates:
         return False
     return sessions.pid_of(agent) not in (0, lead.pid)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from synapse_git.agents import agent_names
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import texts
 from synapse_git.changes.work.adoption import Outcome, Request
 from synapse_git.changes.work.checkout_work import by, matches
@@ -13,7 +13,7 @@ from synapse_git.history.lines.writers import PERSON, YOU, Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import FileSet
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 # In `Writer.inherited`. It is no session's id, so a resumed session does not take the lines back.
@@ -70,7 +70,7 @@ def _successor(sessions: Sessions, owner: Writer, request: Request) -> Writer | 
     if request.receiver != request.actor:
         return None
     successor = sessions.handed(request.actor).successor(owner)
-    if successor not in ("", request.actor, top(request.actor)):
+    if successor not in ("", request.actor, session_of(request.actor)):
         owner = Writer((successor,))
     if owner.how == "git" or not owner.agents:
         return None
@@ -89,7 +89,7 @@ def _as_the_person_says(request: Request) -> Writer:
 
 def users_command(root: str, request: Request) -> str:
     """The command by which the user does what an agent has asked for, in any directory."""
-    receiver = request.to or request.actor.partition(agent_names.SUBAGENT)[0]
+    receiver = request.to or session_of(request.actor)
     typed = f"synapse-git adopt {texts.shell_operand(request.writer)} --to {texts.shell(receiver)}"
     typed += f" -C {texts.shell(root)}"
     if request.pathspecs:

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 import msgspec
 
 from synapse_git.agents import pending_calls
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import repo_paths, texts
@@ -18,7 +19,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import index_entries
 from synapse_hub.checkouts.index_entries import UNMERGED, FileEntries
-from synapse_hub.guard.sessions.registry import Sessions, top
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 
 # A change of the record's form needs another kind.
@@ -79,13 +80,13 @@ class RefusedSweeps:
 
     def note_refusal(self, agent: str, here: Checkout, paths: Collection[str]) -> None:
         """``paths`` stop a commit of ``agent``, unless the person says yes."""
-        self._refused_in[top(agent)] = here
+        self._refused_in[session_of(agent)] = here
         with _failure_logged(here), self._changing(here) as sweep:
             sweep.refusal = _Refusal(agent, "", [*map(repo_paths.to_bytes, paths)])
 
     def note_approval(self, call: RunningCall) -> None:
         """After a yes the files stay staged, also if the commit has failed."""
-        if here := self._refused_in.get(top(call.agent)):
+        if here := self._refused_in.get(session_of(call.agent)):
             with _failure_logged(here), self._changing(here) as sweep:
                 if sweep.refusal and _is_among(sweep.refusal, call.stakes):
                     sweep.refusal = None
@@ -101,10 +102,12 @@ class RefusedSweeps:
 
     def restore_if_given_up(self, agent: str, home: Checkout | None) -> None:
         """A call or a turn of ``agent`` has ended. Restore the index, unless the question is still open."""
-        for here in filter(None, {home, self._refused_in.get(top(agent))}):
+        for here in filter(None, {home, self._refused_in.get(session_of(agent))}):
             with _failure_logged(here), self._changing(here) as sweep:
                 refusal = sweep.refusal
-                if not refusal or (top(refusal.agent) != top(agent) and self._sessions.is_live(refusal.agent)):
+                if not refusal:
+                    continue
+                if session_of(refusal.agent) != session_of(agent) and self._sessions.is_live(refusal.agent):
                     continue
                 if not any(call.allowed or not call.moved_on for call in self._pending(refusal)):
                     self._restore(here, sweep, refusal)
@@ -124,7 +127,7 @@ class RefusedSweeps:
         for path in swept:
             del sweep.files[repo_paths.to_bytes(path)]
         sweep.refusal = None
-        self._refused_in.pop(top(refusal.agent), None)
+        self._refused_in.pop(session_of(refusal.agent), None)
         if entries:
             files = texts.few([*map(repo_paths.show, sorted(entries))])
             notice = f"synapse-git: The user's edits that you staged for the refused commit were unstaged: {files}"

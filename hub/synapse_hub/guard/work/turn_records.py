@@ -43,12 +43,12 @@ class TurnPrompt(NamedTuple):
 
 
 class TurnRecords:
-    """``agent`` is never a subagent. ``session_of``: gives the id of an agent's session."""
+    """``agent`` is never a subagent. ``session_id_of``: gives the id of an agent's session."""
 
-    def __init__(self, env: Mapping[str, str], histories: Histories, session_of: Callable[[str], str]) -> None:
+    def __init__(self, env: Mapping[str, str], histories: Histories, session_id_of: Callable[[str], str]) -> None:
         self._env = env
         self._histories = histories
-        self._session_of = session_of
+        self._session_id_of = session_id_of
         self._lock = threading.Lock()
         # By agent. A prompt goes to disk only where a repository's setting allows that.
         self._prompts: dict[str, TurnPrompt] = {}
@@ -89,7 +89,7 @@ class TurnRecords:
                 if not roots and with_commits and _has_committed(history.store, agent, start):
                     roots = history.worktree_roots()
                 if roots:
-                    self._record(history.store, agent, self._session_of(agent), start, _checkout_at(roots[0]))
+                    self._record(history.store, agent, self._session_id_of(agent), start, _checkout_at(roots[0]))
                     if not task.working:
                         turn_ends.finish(history.store, agent, task.since)
 
@@ -139,7 +139,7 @@ class TurnRecords:
                 turn_ends.delete(store, ends)
                 turns.delete(store, last)
                 last = turns.newest(store, agent)
-            if last and last.session == self._session_of(agent):
+            if last and last.session == self._session_id_of(agent):
                 earlier.append(last)
 
         self._in_each(self._task(agent).histories, delete)
@@ -180,7 +180,7 @@ class TurnRecords:
         if task.histories or task.failed:
             return
         with suppress(CheckoutError):
-            self._record(self._histories.of(home).store, agent, self._session_of(agent), task.turn_start, home)
+            self._record(self._histories.of(home).store, agent, self._session_id_of(agent), task.turn_start, home)
 
     def _add_history(self, agent: str, name: str) -> AgentTask:
         with self._lock:  # parallel calls may each write in another repository

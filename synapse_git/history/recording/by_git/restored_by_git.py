@@ -330,11 +330,11 @@ class GitReturns:
 
     def _owner_now(self, owner: Writer, at: float, acting: Writer) -> Writer:
         """Who has the work that was ``owner``'s at the Unix time ``at``. A session's name may be another's by now."""
-        names = tuple(sorted({_session_of(name) for name in owner.agents}))
+        names = tuple(sorted({agent_names.session_of(name) for name in owner.agents}))
         if owner.how == "git" or not any(map(agent_names.is_session, names)):
             return replace(owner, seen=0.0)
         same = [known for name in names if (known := self._sessions.get(name)) and known.began <= at]
-        heir = self._sessions.get(_session_of(acting.agents[0])) if len(acting.agents) == 1 else None
+        heir = self._sessions.get(agent_names.session_of(acting.agents[0])) if len(acting.agents) == 1 else None
         if heir and heir.began > at and all(map(Actor.is_over, same)):
             return Writer(acting.agents, inherited=owner.inherited or (same[0].id if same else names[0]))
         return replace(owner, agents=names, seen=0.0) if len(same) == len(names) else PERSON
@@ -351,10 +351,6 @@ def _modified(root: str, stash: Commit) -> list[str]:
         printed = uncommitted.ask(root, ["diff-tree", *options, stash.parent, stash.id, "--"])
         return [*map(repo_paths.from_bytes, printed.split(b"\0")[:-1])]
     return []
-
-
-def _session_of(agent: str) -> str:
-    return agent.partition(agent_names.SUBAGENT)[0]
 
 
 def _is_version(draft: Draft, version: TreeEntry | None) -> bool:

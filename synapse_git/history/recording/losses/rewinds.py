@@ -29,7 +29,7 @@ def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading,
         return cause
     latest = store.latest_entries_of(worktree, reading.path, _MAX_ENTRIES)
     entries = [stored.entry for stored in reversed(latest) if not stored.entry.late]
-    sessions = (name.partition(agent_names.SUBAGENT)[0] for entry in reversed(entries) for name in entry.writer.agents)
+    sessions = (agent_names.session_of(name) for entry in reversed(entries) for name in entry.writer.agents)
     for session in dict.fromkeys(sessions):
         if _was_idle(session, reading.changed_at):
             checkpoints = _checkpoints(entries, session, _turn_starts(store, session))

@@ -8,12 +8,12 @@ from collections import Counter
 from collections.abc import Collection
 from contextlib import suppress
 
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, directories_above
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.sessions.registry import top
 from synapse_hub.watch.watched_checkout import LARGE_BUILD_FILES
 
 _TOLD = "told of rebuildable"
@@ -34,7 +34,7 @@ def advise(guard: Guard, run: HookRun) -> None:
         store = watched.recorder.store
         if _LITERAL_PATTERN.fullmatch(pattern) and not store.fact(_TOLD, pattern):
             guard.sessions.notices.add_for_person(
-                top(run.agent),
+                session_of(run.agent),
                 f"Copying the ignored files in {pattern.lstrip('/')}/ into the edit history slows your agents down. "
                 "If a build can make them all again, leave them out:  "
                 f"git config --add synapse.history.rebuildable {pattern}",

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import digests, texts
 from synapse_git.repo import git, git_config, guard_settings, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.sessions.registry import top
 
 _MAX_PER_ANSWER = 3
 _MAX_COMMITS = 100
@@ -32,10 +32,10 @@ def quote(guard: Guard, agent: str, other: str, here: Checkout) -> str:
     task = agent_tasks.of(guard.sessions.env, other)
     if not task or not guard_settings.read(here).policy.show_task:
         return ""
-    may_commit = task.working and guard.sessions.is_live(top(other))
+    may_commit = task.working and guard.sessions.is_live(session_of(other))
     if not may_commit and not (upstream(here) and _has_unpushed_commit(guard, other, here)):
         return task.shown
-    guard.sessions.notices.say(agent, "", [_key(top(other), task.request)])
+    guard.sessions.notices.say(agent, "", [_key(session_of(other), task.request)])
     return task.request
 
 
@@ -66,7 +66,7 @@ def forget(guard: Guard, agent: str) -> None:
 
 def _unheard(guard: Guard, agent: str, here: Checkout) -> Iterator[tuple[str, agent_tasks.AgentTask]]:
     sessions = guard.sessions
-    others = [name for name in sessions.present_in(here.root) if name == top(name) and name != top(agent)]
+    others = [name for name in sessions.present_in(here.root) if name == session_of(name) and name != session_of(agent)]
     if not others or not upstream(here) or not guard_settings.read(here).policy.show_task:
         return
     for other in others:

@@ -7,12 +7,12 @@ import time
 from collections import deque
 from collections.abc import Sequence
 
+from synapse_git.agents.agent_names import session_of
 from synapse_git.base import deadlines, file_system, layout, repo_paths
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Selection
 from synapse_git.repo import config_places, git_config, settings, setup_scope
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.sessions.registry import top
 
 _MAX_SEARCH_S = 0.5
 # In addition to the dependency and rebuildable directories of `selection`.
@@ -47,7 +47,7 @@ class _FileSearch:
     """All folders of one removal share the time limit."""
 
     def __init__(self, scene: Scene, home: str, selected: Selection) -> None:
-        session = scene.sessions.get(top(scene.agent))
+        session = scene.sessions.get(session_of(scene.agent))
         self._began = session.began if session and session.began else time.time()
         self._scene = scene
         self._home = home

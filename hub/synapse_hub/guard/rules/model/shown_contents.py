@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.agents.rights import Relation
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.rules.model import owners
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.sessions.registry import top
 from synapse_hub.guard.work import shown_work
 from synapse_hub.guard.work.checkouts import CheckoutLookup
 
@@ -22,7 +22,7 @@ def added_to(guard: Guard, agent: str, stake: Stake) -> Stake:
     def is_holder(writer: Writer) -> bool:
         owner = owners.of_writer(writer, view)
         if owner.is_live:
-            return top(owner.name) == stake.holder
+            return session_of(owner.name) == stake.holder
         if stake.holder != PERSON or owner.relation is Relation.GIT:
             return False
         # A commit may take what its own script has perhaps written. Nothing is lost by that.

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from synapse_git.agents import consent
+from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.base import texts
 from synapse_hub.guard.rules.model.facts import (
@@ -28,7 +29,6 @@ from synapse_hub.guard.rules.verdicts.objections import Objection
 from synapse_hub.guard.rules.wording import deeds, git_changes, reasons, repeated_commits, shown_ids
 from synapse_hub.guard.rules.wording.deeds import Deed
 from synapse_hub.guard.rules.wording.holder_advice import Reader
-from synapse_hub.guard.sessions.registry import top
 
 _ALSO_ALLOWED = {
     Degree.KEEP: "commit or stash",
@@ -54,7 +54,7 @@ def of(decision: Decision, reader: Reader, add_contents: AddContents) -> list[St
             stakes += _of_person(replace(objection, harms=persons), reader, add_contents, is_alone=is_only_persons)
         for holder in dict.fromkeys(harm.holder.name for harm in objection.harms if harm.holder.is_live):
             harms = [harm for harm in objection.harms if harm.holder.is_live and harm.holder.name == holder]
-            by_holder[top(holder)] += deeds.of(objection.finding, harms)
+            by_holder[session_of(holder)] += deeds.of(objection.finding, harms)
     for holder in sorted(by_holder):
         stakes += _of_agent(holder, by_holder[holder], reader.agent, add_contents)
     return stakes
