@@ -25,11 +25,17 @@ _SEPARATORS = (b",", b";")
 
 
 class Token:
-    """A word, a string, a sign, or a pair of brackets with the ``items`` in it. ``row``: the index of its line."""
+    """A word, a string, a sign, or a pair of brackets with the ``items`` in it.
+
+    ``row``: the index of its line. ``closing_row``: that of its closing bracket, if the fragment has one.
+    ``has_comma``: a comma ends its item after it.
+    """
 
     def __init__(self, text: bytes, row: int) -> None:
         self.text = text
         self.row = row
+        self.closing_row: int | None = None
+        self.has_comma = False
         self.items: list[Item] = [[]] if text in _OPENERS else []
 
     @property
@@ -60,6 +66,28 @@ def tokens(items: Sequence[Item]) -> Iterator[Token]:
         yield token
         for item in reversed(token.items):
             pending += reversed(item)
+
+
+def statements(items: Sequence[Item]) -> Iterator[list[Item]]:
+    """Group the outermost items that commas join, as in ``return a, b``."""
+    statement: list[Item] = []
+    for item in filter(None, items):
+        statement.append(item)
+        if not item[-1].has_comma:
+            yield statement
+            statement = []
+    if statement:
+        yield statement
+
+
+def continues_statement(text: bytes) -> bool:
+    """Does the line go on with the expression above it, as one that begins with ``.filter`` or ``&&``?"""
+    return re.match(_CONTINUES, text) is not None
+
+
+def ends_with_comma(text: bytes) -> bool:
+    code, _ = split_comment(text)
+    return code.rstrip().endswith(b",")
 
 
 def split_comment(text: bytes) -> tuple[bytes, bytes]:
@@ -100,15 +128,15 @@ class _Reader:
 
     def add_line(self, row: int, text: bytes) -> None:
         bracket, _ = self._open[-1]
-        if bracket == b"{" and not re.match(_CONTINUES, text):
+        if bracket == b"{" and not continues_statement(text):
             self._end_item()
         parts = [part for _, part in re.findall(_TOKEN, text) if part]
         for position, part in enumerate(parts, start=1):
             is_last = position == len(parts)
             if part in _SEPARATORS:
-                self._end_item()
+                self._end_item(has_comma=part == b",")
             elif part in _CLOSERS:
-                self._close(part)
+                self._close(part, row)
             elif is_last and part in _OPENERS and _ends_with_layout_bracket(text):
                 self._open.append((part, self._parent))
             elif not (is_last and part == b"\\"):
@@ -123,17 +151,19 @@ class _Reader:
         if token.text in _OPENERS:
             self._open.append((token.text, token))
 
-    def _end_item(self) -> None:
-        if self._parent.items[-1]:
+    def _end_item(self, *, has_comma: bool = False) -> None:
+        if item := self._parent.items[-1]:
+            item[-1].has_comma = has_comma
             self._parent.items.append([])
 
-    def _close(self, closer: bytes) -> None:
+    def _close(self, closer: bytes, row: int) -> None:
         if len(self._open) == 1:  # it was opened above the fragment
             self._end_item()
             return
         _, closed = self._open.pop()
         if closed is not self._parent:
             closed.text += closer
+            closed.closing_row = row
 
 
 def _ends_with_layout_bracket(text: bytes) -> bool:

@@ -24,7 +24,8 @@ EXTENSIONS = [
     ('f(f"{a}", e=e)', 'f(\n    f"{a}", e=e, b=1\n)', 'f(\n    f"{a} {c}", e=e, b=1\n)'),
     ("f(a, b)", "f(a)", "f(a, c)"),
     ("def f(a):", "def f(a, b: int | None = None):", "def f(a, b: int | None = None, *, c=0) -> list[int]:"),
-    ("x = { a: 1 };", "x = { a: 1, b: [2] };", "x = {\n  a: 1,\n  b: [2, 3],\n};"),
+    ("x = { a: 1 };", "x = { a: 1, b: [2] };", "x = {\n  a: 1,\n  b: [2],\n  c: 3,\n};"),
+    ("f(\n    a,\n)", "f(\n    a,\n    b=g(1),\n)", "f(\n    a,\n    b=g(1), c=2,\n)"),
     ("f(a);", "f(a, b);", "if (c) {\n  f(a, b, c);\n}"),
     ("", "x = f(a)", "x = f(a)  # the reason"),
     ("return a", "return a, b", "return a, b, c"),
@@ -74,6 +75,12 @@ CORRECTIONS = [
     ("f(a)", "# f(a)", "f(a, b)"),
     ("", "This call is safe.", "This call is not safe."),
     ("", "x = 1  # key: hunter2", "x = 1, 2"),
+    ("x = { a: 1 };", "x = { a: 1, b: [2] };", "x = {\n  a: 1,\n  b: [2, 3],\n};"),
+    ("f(a)", "f(a, g(b))", "f(a, g(b, safe=True))"),
+    ("rows.all().delete()", "rows.filter(old=True).delete()", "rows.filter(old=True, owner=user).delete()"),
+    ("", "f(\n    a,\n)", "f(\n    a, owner=user,\n)"),
+    ("policy = None", 'policy = "private, max-age=1"', 'policy = "private, max-age=1, no-store"'),
+    ("return null;", "return <a href={url} />;", 'return <a href={url} rel="noopener" />;'),
 ]
 
 

@@ -1,0 +1,103 @@
+"""ben fixes new code of ana by only adding text. Her version without the fix cannot be committed."""
+
+import pytest
+
+from synapse_git.history.lines.writers import Writer
+from tests.changes.dividing.test_ties import plan
+from tests.changes.recorded import Recorded
+
+BEN = Writer(("ben",))
+
+# A committed file for each language. The new code takes the place of the `@`.
+FILES = {
+    "py": "def run(user, url, rows):\n    start()\n@    finish()\n",
+    "js": "function run(user, url, rows) {\n  start();\n@  finish();\n}\n",
+    "ts": "function run(user: User, url: string): void {\n  start();\n@  finish();\n}\n",
+    "tsx": "function Run(user: User, url: string) {\n  start();\n@  finish();\n}\n",
+    "go": "package m\n\nfunc run(user User, url string) {\n\tstart()\n@\tfinish()\n}\n",
+    "rs": "fn run(user: User, url: &str) {\n    start();\n@    finish();\n}\n",
+    "java": "class M {\n  void run(User user, String url) {\n    start();\n@    finish();\n  }\n}\n",
+    "json": '{\n  "first": 1,\n@  "last": 2\n}\n',
+    "toml": "first = 1\n@last = 2\n",
+}
+# ana writes the text without the part between « and », which ben adds.
+FIXES = [
+    ("py", '    rows.filter(state="draft"«, owner=user»).delete()\n'),
+    ("py", "    get(url«, verify=True»)\n"),
+    ("py", "    get(url, headers={'a': '1'«, 'token': user.token»})\n"),
+    ("py", "    load(«safe=True»)\n"),
+    ("py", "    ADMIN_ONLY = ['delete'«, 'export'»]\n"),
+    ("py", "    if user.role in ('guest',« 'banned'»):\n        stop()\n"),
+    ("py", "    assert user«, 'log in first'»\n"),
+    ("py", "    with open(url) as file«, lock»:\n        save(file)\n"),
+    ("py", "    result = rows«, 403»\n"),
+    ("py", "    class View(Base«, LoginRequired»): ...\n"),
+    ("py", "    def check(rows«, strict=True»): ...\n"),
+    ("py", "    rows.filter(\n        state='draft',« owner=user,»\n    ).delete()\n"),
+    ("py", "    rows.filter(\n        state='draft',\n«        owner=user,\n»    ).delete()\n"),
+    ("py", "    rows.filter(\n«        owner=user,\n»        state='draft',\n    ).delete()\n"),
+    ("py", "    old = (\n        rows.drafts()\n«        .of(user)\n»        .delete()\n    )\n"),
+    ("js", "  cookie('id', user.id, { path: '/'«, httpOnly: true» });\n"),
+    ("js", "  const port = parseInt(url«, 10»);\n"),
+    ("js", "  rows.remove({\n    state: 'draft',\n«    owner: user,\n»  });\n"),
+    ("js", "  rows.remove({\n    state: 'draft'«,\n    owner: user»\n  });\n"),
+    ("js", "  if (\n    user.isActive\n«    && user.isAdmin\n»  ) {\n    grant();\n  }\n"),
+    ("ts", "  app.delete('/orders', «requireLogin, »remove);\n"),
+    ("ts", "  const shown: Omit<User, 'id'«, 'password'»> = user;\n"),
+    ("ts", "  db.remove({ where: { state: 'draft'«, owner: user.id» } });\n"),
+    ("tsx", '  const link = <a href={url} target="_blank"« rel="noopener"» />;\n'),
+    ("tsx", "  useEffect(() => load(url), [«url»]);\n"),
+    ("go", "\tclient := http.Client{Jar: jar«, Timeout: limit»}\n"),
+    ("go", '\tdb.Exec("DELETE FROM orders WHERE owner = ?"«, user.ID»)\n'),
+    ("go", '\tsave(Cookie{\n\t\tName: "id",\n«\t\tSecure: true,\n»\t})\n'),
+    ("rs", "    let options = Options { follow: true«, verify: true» };\n"),
+    ("rs", '    query!("DELETE FROM orders WHERE owner = $1"«, user.id»);\n'),
+    ("rs", "    orders()\n        .drafts()\n«        .of(user)\n»        .delete();\n"),
+    ("java", "    Files.write(path, bytes«, CREATE_NEW»);\n"),
+    ("java", '    Set<String> hidden = Set.of("token"«, "password"»);\n'),
+    ("java", '    orders.delete(\n        "draft"«,\n        user»);\n'),
+    ("json", '  "cookie": {"path": "/"«, "secure": true»},\n'),
+    ("toml", 'hidden = ["token"«, "password"»]\n'),
+]
+# The same, but ben's part is work of his own.
+NEIGHBOURS = [
+    ("py", "    load(url)\n«    log(user)\n»    save(rows)\n"),
+    ("py", "    load(url)\n«    log(\n        user,\n    )\n»    save(rows)\n"),
+    ("py", "    from os import (\n        chdir,\n«        getcwd,\n»        listdir,\n    )\n"),
+    ("js", "  each(rows, () => {\n    load(url);\n«    log(user);\n»    save(rows);\n  });\n"),
+    ("rs", "    use std::fs::{\n        copy,\n«        read,\n»        write,\n    };\n"),
+    ("json", '  "packages": {\n    "a": "1",\n«    "b": "1",\n»    "c": "1"\n  },\n'),
+]
+
+
+def edited(box, kind, text, committed=None):
+    committed = committed or FILES[kind]
+    before, _, rest = text.partition("«")
+    added, _, after = rest.partition("»")
+    repo = Recorded(box, {f"m.{kind}": committed.replace("@", "")})
+    repo.write("ana", f"m.{kind}", committed.replace("@", before + after))
+    repo.write("ben", f"m.{kind}", committed.replace("@", before + added + after))
+    return repo
+
+
+@pytest.mark.parametrize(("kind", "text"), FIXES)
+def test_new_code_is_not_committed_without_the_text_that_another_agent_has_added_to_it(box, kind, text):
+    assert plan(edited(box, kind, text), "ana").others == {BEN}
+
+
+@pytest.mark.parametrize(("kind", "text"), NEIGHBOURS)
+def test_a_statement_or_import_between_new_lines_is_no_fix(box, kind, text):
+    assert not plan(edited(box, kind, text), "ana").ties
+
+
+@pytest.mark.parametrize("text", ["    b,\n«    c,\n»    d,\n", "    b=g(1),« c=2,»\n"])
+def test_two_agents_add_to_a_committed_list(box, text):
+    assert not plan(edited(box, "py", text, "f(\n    a,\n@    z,\n)\n"), "ana").ties
+
+
+def test_a_fixed_call_goes_in_together_with_its_fix(box):
+    repo = edited(box, "py", "    rows.filter(\n        state='draft',\n«        owner=user,\n»    ).delete()\n")
+    refused = box.synapse("commit", "-m", "x", "--of", "ana", cwd=repo.root)
+    assert refused.code == 1 and "may be a fix" in refused.err
+    repo.synapse("commit", "-m", "x", "--of", "ana", "--of", "ben")
+    assert repo.status() == []
