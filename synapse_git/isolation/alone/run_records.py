@@ -25,7 +25,8 @@ class RunRecord(msgspec.Struct, frozen=True):
     """One command under `alone`. Times are in Unix seconds.
 
     ``tree``: what the copy had at the start. ``submodules``: those in which it had uncommitted changes too.
-    ``status``: None while the command runs, or if `alone` was killed. ``written``: the files that it changed.
+    ``status``: None while the command runs, or if `alone` was killed.
+    ``written``: the files that it changed or created. ``changed``: those of them that the copy had at the start.
     """
 
     tree: PlannedTree
@@ -34,6 +35,7 @@ class RunRecord(msgspec.Struct, frozen=True):
     status: int | None = None
     ended_at: float = 0.0
     written: Sequence[bytes] = ()
+    changed: Sequence[bytes] = ()
     version: int = _VERSION
 
 

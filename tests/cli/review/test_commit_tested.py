@@ -42,7 +42,7 @@ def test_the_last_run_must_have_passed(project):
     alone(project)
     alone(project, "exit 3")
     assert "status 3" in refusal(project)
-    alone(project, "echo scribble >long.txt")
+    alone(project, "echo scribble >new.txt")
     project.edit("ben", "long.txt", "line 9\n", "by ben\n")
     project.synapse(*COMMIT)
     assert "by ana" in project.git("show", "HEAD:long.txt")
@@ -56,6 +56,31 @@ def test_a_later_change_is_named_whether_or_not_it_is_committed(project, change)
     project.git("commit", "-qm", "other", "old.txt")
     text = refusal(project)
     assert "in old.txt." in text and "Repeat" in text and "leave out" not in text
+
+
+@pytest.mark.parametrize("path", ["long.txt", "old.txt", "added.txt"])
+def test_what_the_tests_change_in_the_tested_tree_must_be_brought_over(project, path):
+    project.write("ana", "added.txt", "added\n")
+    fix = f"grep -q fixed {path} || echo fixed >>{path}"
+    advice = alone(project, fix).err.partition("To bring that over: ")[2]
+    text = refusal(project)
+    assert f"the tests have changed {path}" in text and "leave out --if-tested" in text
+    project.run("ana", advice)
+    alone(project, fix)
+    project.synapse(*COMMIT)
+    assert "fixed" in project.git("show", f"HEAD:{path}")
+
+
+def test_the_tests_may_write_the_same_content_again_and_rebuild_a_deleted_file(project):
+    project.run("ana", "rm old.txt")
+    alone(project, "cp long.txt copy && mv copy long.txt && echo built >old.txt")
+    project.synapse(*COMMIT)
+
+
+def test_a_partial_commit_is_not_called_tested_if_the_tests_changed_its_files(project):
+    project.edit("ben", "long.txt", "line 9\n", "by ben\n")
+    alone(project, "echo fixed >>old.txt")
+    assert "passed on another version of old.txt" in project.synapse("commit", "-m", "work", "--of", "ana")
 
 
 def test_head_may_move_if_the_result_is_the_tested_tree(project):
