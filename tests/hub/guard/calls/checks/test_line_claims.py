@@ -189,9 +189,11 @@ def test_a_fixer_writes_over_new_lines_and_recover_gives_each_back_to_its_owner(
 
 def test_a_working_agents_line_may_be_extended_and_it_hears_of_a_later_correction(box, repo, pair):
     one, two = pair
-    assert "add arguments or items" in two.edit(FILE, "(body)", "(not body)", check=False).refusal
-    assert "rewrote" not in two.edit(FILE, "(body)", "(body, retries=3)").told
+    assert "a committed call" in two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
+    one.edit(FILE, "line(5)", "line(5, loud)")
+    assert "add arguments or items" in two.edit(FILE, "loud)", "not loud)", check=False).refusal
+    assert "rewrote" not in two.edit(FILE, "loud)", "loud, retries=3)").told
     assert "rewritten" not in one.run("true").told
-    told = SimulatedAgent(box, repo, "s3").run(f"perl -pi -e 's/body/not body/' {FILE}").told
+    told = SimulatedAgent(box, repo, "s3").run(f"perl -pi -e 's/loud/not loud/' {FILE}").told
     assert "rewrote uncommitted lines of claude-1" in told and "lines of claude-2" not in told
     assert "claude-3 has rewritten" in one.run("true").told
