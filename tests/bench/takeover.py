@@ -4,7 +4,7 @@ import statistics
 
 from tests.bench.measure import Row
 from tests.faults import tree
-from tests.faults.test_takeover import FULL_OUTAGE_S, Owners, play
+from tests.faults.takeover import FULL_OUTAGE_S, Owners, play
 from tests.support import postgres
 
 FAULTS = 20

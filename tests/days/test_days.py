@@ -9,20 +9,11 @@ from pathlib import Path
 import pytest
 
 from tests.days import printed, programs, report, worlds
+from tests.days.fixed import PLANNED_DAYS, SEEDS, SHORT_DAYS, play_fixed
 from tests.days.limits import Finding
-from tests.days.play import Outcome, play, theme_of
-from tests.days.steps import approvals, background, overlaps, updates
+from tests.days.play import Outcome, theme_of
 from tests.days.steps.drawing import Theme
 
-SEEDS = (1, 7, 15, 29, 199, 304, 559, 733, 839)
-# An ordinary and a varied day, and how many of their steps are played.
-SHORT_DAYS = {18: 18, 155: 24}
-# The steps that wait, or start a further agent, are slow. Only these ordinary days play some.
-PLANNED_DAYS = {
-    2: (overlaps.write_at_once, overlaps.fail_in_a_patch, background.commit_in_the_background),
-    6: (approvals.sweep_up_an_idle_agents_work, approvals.withdraw_a_pushed_draft),
-    12: (updates.pull_beside_a_working_agent, updates.land_the_upstream_beneath_work),
-}
 ALL_DAYS = (*SEEDS, *SHORT_DAYS, *PLANNED_DAYS)
 
 
@@ -30,15 +21,6 @@ ALL_DAYS = (*SEEDS, *SHORT_DAYS, *PLANNED_DAYS)
 def outcome_of():
     with programs.installed() as directory:
         yield functools.cache(lambda seed: play_fixed(seed, directory))
-
-
-def play_fixed(seed, directory):
-    if seed in SHORT_DAYS:
-        return play(seed, directory, steps=SHORT_DAYS[seed], without=(approvals, background, overlaps, updates))
-    if seed in PLANNED_DAYS:
-        return play(seed, directory, plan=PLANNED_DAYS[seed])
-    assert seed in SEEDS
-    return play(seed, directory, basic=True)
 
 
 def can_be_played(seed):

@@ -6,8 +6,8 @@ import pytest
 
 from tests.days import patches, printed, programs, report
 from tests.days.blocks import Family
+from tests.days.fixed import play_fixed
 from tests.days.properties.same_order import disorder
-from tests.days.test_days import play_fixed
 
 # The dry run stays real, so that a day has to notice what happened to the files.
 _WRAPPER = """#!/bin/sh

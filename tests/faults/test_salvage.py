@@ -16,7 +16,7 @@ from synapse_hub.journal import export_and_repair
 from synapse_hub.journal.export_and_repair import ArchiveError
 from synapse_hub.journal.journal import Journal, JournalBroken
 from synapse_hub.journal.rows_and_snapshots import capture
-from tests.faults.test_damage import DB, MARK, WAL, Copies, cut, flip
+from tests.faults.damage import DB, MARK, WAL, Copies, cut, flip
 from tests.hub.services import running, take
 
 Harm = Callable[[Path], object]

@@ -31,7 +31,7 @@ from synapse_hub.journal.rows_and_snapshots import GENESIS, capture, chain, rest
 from synapse_hub.waiting_claims import Deadline, DueLeases, WaitingRoom
 from synapse_hub.writer import Hub
 from tests.hub.services import FakeClock, give, keyed, running, take
-from tests.invariants.test_journal import FailingStore, wait_until_granting
+from tests.invariants.failing_store import FailingStore, wait_until_granting
 
 TASK: dict[str, Any] = {"agent": "ana", "namespace": "", "task_id": "t1"}
 

@@ -12,11 +12,12 @@ import pytest
 from synapse_git.base.constants import MAX_CLAIMS_PER_AGENT
 from synapse_hub.core.commands import Command, HandOff, ReleaseClaim, SaveCheckpoint, TakeClaim, UpdateTask
 from synapse_hub.core.decide import decide
-from synapse_hub.core.refusals import Decided, Outcome, Refusal
+from synapse_hub.core.refusals import Decided, Outcome
 from synapse_hub.core.state import State
 from synapse_hub.waiting_claims import Deadline
 from synapse_hub.writer import Answered
-from tests.hub.services import FakeClock, Rig, give, keyed, running, take
+from tests.hub.services import FakeClock, give, keyed, running, take
+from tests.invariants.askers import Asker, settle
 
 Fields = dict[str, Any]
 TASK: Fields = {"agent": "ana", "namespace": "", "task_id": "t1"}
@@ -150,29 +151,6 @@ def test_inv_cr_1_all_verbs_apply_once(tmp_path: Path) -> None:
         assert rig.answer(update) == {**rig.answer(update), "version": 1}
         moved = keyed(HandOff(**TASK, to="ben"))
         assert rig.answer(moved)["epoch"] == rig.answer(moved)["epoch"]
-
-
-class Asker:
-    """A claim that waits, and whether it was answered."""
-
-    def __init__(self, rig: Rig, command: TakeClaim, seconds: float = 60.0) -> None:
-        self.answered: list[Answered] = []
-        self.there = True
-        rig.hub.submit(command, self.answered.append, Deadline(rig.hub.now() + seconds, lambda: self.there))
-        settle(rig)
-
-    @property
-    def word(self) -> str:
-        if not self.answered:
-            return "waiting"
-        outcome = self.answered[0].outcome
-        return outcome.reason if isinstance(outcome, Refusal) else "granted"
-
-
-def settle(rig: Rig) -> None:
-    """Two trips through the writer: whatever was due between them has been done."""
-    for _ in range(2):
-        rig.do(give("no such task"))
 
 
 def test_waiting_claims_are_tried_in_order_of_arrival(tmp_path: Path) -> None:

@@ -20,29 +20,16 @@ from synapse_hub.core.events import GuardDenied, Holder
 from synapse_hub.core.state import State
 from synapse_hub.journal.journal import Journal, JournalBroken
 from synapse_hub.journal.rows_and_snapshots import Record
-from synapse_hub.journal.sqlite_store import SqliteStore, StoreError
-from synapse_hub.writer import Answered, Hub
+from synapse_hub.journal.sqlite_store import SqliteStore
+from synapse_hub.writer import Answered
 from tests.hub.services import FakeClock, give, keyed, running, take
+from tests.invariants.failing_store import FailingStore, wait_until_granting
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
 def engine(request: pytest.FixtureRequest) -> str:
     """Where the journal is: the address of a database, '' for a file."""
     return request.getfixturevalue("database") if request.param == "postgres" else ""
-
-
-class FailingStore(SqliteStore):
-    """Raises at the next append: before the rows are written, or after they are committed."""
-
-    fail = ""
-
-    def append(self, records: Sequence[Record]) -> None:
-        how, FailingStore.fail = FailingStore.fail, ""
-        if how == "after":
-            super().append(records)
-        if how:
-            raise StoreError("injected")
-        super().append(records)
 
 
 class SlowStore(SqliteStore):
@@ -99,16 +86,6 @@ def test_inv_ja_2_a_commit_that_raised_but_happened_is_found_on_the_disk(tmp_pat
         assert rig.answer(keyed(take("t1")))["replayed"] is True
         assert rig.reason(take("t1", "ben")) == "LEASE_LIVE"
     assert engine or (tmp_path / "journal.db.suspect").exists()
-
-
-def wait_until_granting(hub: Hub) -> ProbeJournal:
-    """The writer recovers right after it answered, so the next command finds it granting again."""
-    pause = threading.Event()
-    for _ in range(500):
-        if hub.granting:
-            break
-        pause.wait(0.01)
-    return ProbeJournal()
 
 
 def test_inv_ja_3_a_caller_that_goes_away_leaves_the_outcome_to_the_journal(tmp_path: Path, engine: str) -> None:

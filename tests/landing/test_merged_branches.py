@@ -8,14 +8,9 @@ import pytest
 
 from synapse_git.merging import merged_branches
 from tests.faults.scale import variants
+from tests.landing.merged import is_merged
 
 CODE = "def a():\n    pass\n\n\ndef b():\n    pass\n\n\ndef c():\n    pass\n"
-
-
-def is_merged(box, root, script):
-    prelude = "c() { git add -A; git commit -q --allow-empty -m $1; }"
-    tip, main = box.done("sh", "-ec", f"{prelude}; {script}; git rev-parse topic main", cwd=root).split()[-2:]
-    return merged_branches.has_changes_of(f"{root}/.git", main, tip)
 
 
 @pytest.mark.parametrize(

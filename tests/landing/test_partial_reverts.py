@@ -3,7 +3,7 @@
 import pytest
 
 from synapse_git.merging import merged_branches, taken_back
-from tests.landing.test_merged_branches import is_merged
+from tests.landing.merged import is_merged
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ from synapse_hub.writer import Answered
 from tests.faults.scale import times
 from tests.hub.services import FakeClock, Rig
 from tests.machine.shadow import CAP
-from tests.machine.test_core_machine import AGENTS, KEYS, PRINCIPALS, SCOPES, TREES, CoreMachine, take
+from tests.machine.shadowed_core import AGENTS, KEYS, PRINCIPALS, SCOPES, TREES, CoreMachine, take
 from tests.support.waiting import until
 
 UNKNOWN = "JOURNAL_UNAVAILABLE"

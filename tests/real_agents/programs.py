@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from tests.hooks.agents.test_install import TRUSTED
+from tests.hooks.agents.codex_trust import TRUSTED
 from tests.real_agents.model import Call
 from tests.support.box import PROGRAMS as OURS
 from tests.support.box import Box

@@ -8,7 +8,7 @@ import pytest
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.client import hub_client
 from synapse_git.views import marks, unseen_turns
-from tests.cli.status.test_views import link
+from tests.cli.status.views import link
 from tests.history.in_process import store_of
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support import shop

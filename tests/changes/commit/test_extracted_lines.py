@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.changes.commit.test_pure_moves import check_commits, commit, committed
+from tests.changes.commit.committing import check_commits, commit, committed
 from tests.changes.recorded import Recorded
 
 LINE = "    total = total * 25;\n"

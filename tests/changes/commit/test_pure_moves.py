@@ -5,6 +5,7 @@ import textwrap
 import pytest
 
 from synapse_git.history.lines.writers import Cause, Writer
+from tests.changes.commit.committing import check_commits, commit, committed
 from tests.changes.recorded import Recorded
 from tests.faults.scale import LONG
 
@@ -94,22 +95,6 @@ def combinations():
         for number, place in enumerate(places):
             for way in ways if LONG else [ways[(number + shift) % len(ways)]]:
                 yield change, place, way
-
-
-def committed(repo):
-    return {path: repo.git("show", f"HEAD:{path}") for path in repo.git("ls-files").split()}
-
-
-def commit(repo, writer):
-    return repo.box.synapse("commit", "-m", writer, "--of", writer)
-
-
-def check_commits(repo, pure, both, mover="bob"):
-    ended = commit(repo, mover)
-    assert (ended.code, committed(repo)) == (0, pure), ended.err
-    assert "adopt" not in ended.text
-    assert commit(repo, "ana").code == 0
-    assert (committed(repo), repo.status()) == (both, [])
 
 
 @pytest.fixture

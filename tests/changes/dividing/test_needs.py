@@ -1,7 +1,7 @@
 """A change needs the package, data file, parent migration or default export that it names. ana writes first."""
 
 from synapse_git.changes.dividing import unchecked
-from tests.changes.dividing.test_ties import plan, written
+from tests.changes.dividing.shared_files import plan, written
 from tests.changes.recorded import Recorded
 
 

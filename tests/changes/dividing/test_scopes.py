@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.changes.dividing.test_ties import plan, written
+from tests.changes.dividing.shared_files import plan, written
 
 pytestmark = pytest.mark.quick
 

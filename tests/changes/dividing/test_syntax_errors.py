@@ -5,13 +5,9 @@ import re
 import pytest
 
 from synapse_git.languages import parsers
-from tests.changes.dividing.test_ties import FREE, TIED, plan, written
+from tests.changes.dividing.samples import BROKEN, FREE, NEWER, TIED
+from tests.changes.dividing.shared_files import plan, written
 
-NEWER = (
-    "type Pair[T] = tuple[T, T]|class Box[|    T: int = int, **P = []|](Base): ...|"
-    'try: say(f"{row["key"]}", t"{row}")|except OSError, ValueError: pass|'
-)
-BROKEN = "def broken():|    return 1 +* 2|"
 PYTHON = {
     "name.py": "A+def gross(): ...|x = 1|B+gross()",
     "empty.py": "def f():|B-    one()|    # Then:|A+    two()",

@@ -4,9 +4,8 @@ import json
 
 import pytest
 
-from tests.changes.dividing.test_syntax_errors import BROKEN, NEWER
-from tests.changes.dividing.test_ties import TIED, UNPARSED, versions, written
-from tests.changes.dividing.test_without_parser import appended
+from tests.changes.dividing.samples import BROKEN, NEWER, TIED, UNPARSED
+from tests.changes.dividing.shared_files import appended, versions, written
 from tests.changes.recorded import numbered
 
 APART = "A+one|two|B+three"

@@ -4,16 +4,8 @@ import re
 
 import pytest
 
-from tests.changes.dividing.test_ties import plan
-from tests.changes.recorded import Recorded, numbered
-
-
-def appended(box, writers, end="\n"):
-    repo = Recorded(box, {"a b.rb": numbered().replace("\n", end)})
-    for number, writer in enumerate(writers):
-        repo.begin_turn(writer)
-        repo.write(writer, "a b.rb", f"{repo.read('a b.rb')}step_{number}{end}")
-    return repo
+from tests.changes.dividing.shared_files import appended, plan
+from tests.changes.recorded import numbered
 
 
 def offered(box, *arguments):

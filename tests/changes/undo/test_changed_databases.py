@@ -14,7 +14,7 @@ from synapse_git.history.lines.writers import Cause, Writer
 from synapse_git.history.recovery.moments import exact_moment
 from synapse_git.history.storage import upkeep
 from tests.changes.recorded import Recorded
-from tests.history.recovery.test_databases import CONNECT, rows, sql
+from tests.history.recovery.databases import CONNECT, rows, sql
 from tests.simulated_agent.agent import SimulatedAgent
 
 

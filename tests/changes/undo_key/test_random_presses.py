@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from tests.changes.undo.test_random_moves import COMMITTED, EARLIER_WORK, Player
+from tests.changes.undo.random_commands import COMMITTED, EARLIER_WORK, Player
 from tests.changes.undo.watched import Watched
 from tests.faults.scale import times
 from tests.simulated_agent.routes import OwnProcess

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.changes.dividing.test_ties import plan, versions, written
+from tests.changes.dividing.shared_files import plan, versions, written
 from tests.changes.recorded import Recorded
 
 pytestmark = pytest.mark.quick

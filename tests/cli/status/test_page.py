@@ -1,6 +1,6 @@
 """Where the page opens, its colours, and its narrow layout."""
 
-from tests.cli.status.test_views import link
+from tests.cli.status.views import link
 from tests.simulated_agent.agent import SimulatedAgent
 
 MARKUP = """<img src=x onerror="document.title='ran'"> 😀 &amp; </span><script>let n = 1</script>"""

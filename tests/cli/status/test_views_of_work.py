@@ -8,7 +8,7 @@ import pytest
 
 from synapse_git.agents import pending_calls
 from synapse_git.client import hub_client
-from tests.cli.status.test_views import fetch, link
+from tests.cli.status.views import fetch, link, overview, waiting
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS, Box
 from tests.support.live_terminal import live_view
@@ -50,15 +50,6 @@ def shop(tmp_path_factory):
         second.run("mv src/b.py src/moved.py")
         second.event("Stop")
         yield box
-
-
-def overview(box):
-    return hub_client.query(box.env, "/v2/overview").document
-
-
-def waiting(box):
-    agents = (agent for worktree in overview(box)["worktrees"] for agent in worktree["agents"])
-    return {(agent["name"], wait["for"]) for agent in agents for wait in agent["waits"]}
 
 
 def test_status_tells_task_state_and_lines(shop):

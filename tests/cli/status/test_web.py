@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.hub.api.page.test_all_day import another_session
-from tests.hub.api.page.test_requests import Visit
+from tests.hub.api.page.daily_work import another_session
+from tests.hub.api.page.visits import Visit
 from tests.support import shop
 from tests.support.reviewing import start_agent, turn
 

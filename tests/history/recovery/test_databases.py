@@ -2,13 +2,9 @@
 
 import re
 import shlex
-import shutil
-import sqlite3
 import subprocess
 import sys
-import tempfile
 import time
-from contextlib import closing
 
 import pytest
 
@@ -16,25 +12,8 @@ from synapse_git.history.recording.entries import Entries
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.recovery.moments import exact_moment
 from tests.changes.recorded import Recorded
+from tests.history.recovery.databases import CONNECT, rows, sql
 from tests.hub.watch.watching import lost
-
-CONNECT = "import os, sqlite3, sys; c = sqlite3.connect('dev.db'); c.executescript(sys.argv[1]); "
-
-
-def sql(repo, writer, script, *, killed=False):
-    """A program that is ``killed`` leaves its transactions in the log."""
-    repo.box.done(sys.executable, "-c", CONNECT + ("os._exit(0)" if killed else "c.close()"), script)
-    repo.record(writer)
-
-
-def rows(repo):
-    """Read from a copy, since opening a database changes its files."""
-    with tempfile.TemporaryDirectory() as folder:
-        for file in repo.root.glob("dev.db*"):
-            shutil.copy(file, folder)
-        with closing(sqlite3.connect(f"{folder}/dev.db")) as connection:
-            assert connection.execute("pragma integrity_check").fetchall() == [("ok",)]
-            return [value for (value,) in connection.execute("select x from t")]
 
 
 def finished_second():

@@ -3,24 +3,15 @@
 import json
 import os
 import shlex
-import shutil
-import subprocess
 import time
 
 import pytest
 
 from synapse_git.client import hook_protocol, hub_client
+from tests.hooks.git.namespaces import needs_namespaces, sandbox
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS
 from tests.support.hooking import allowed, claim, refused
-
-_UNSHARE = ("unshare", "-Urmpf", "--mount-proc", "--kill-child")
-_ENTER = 'mount --bind "$1" "$1" && mount -o remount,ro,bind "$1" && mount -t tmpfs none "$2" && shift 2 && "$@"'
-
-needs_namespaces = pytest.mark.skipif(
-    not shutil.which("unshare") or subprocess.run([*_UNSHARE, "true"], capture_output=True).returncode != 0,
-    reason="no namespaces here",
-)
 
 
 @pytest.fixture
@@ -30,12 +21,8 @@ def repo(box, repo):
     return repo
 
 
-def _sandbox(box):
-    return (*_UNSHARE, "sh", "-c", _ENTER, "sh", str(box.state), box.env["XDG_RUNTIME_DIR"])
-
-
 def _inside(box, line, **given):
-    return box.run(*_sandbox(box), "sh", "-c", line, agent="ana", **given)
+    return box.run(*sandbox(box), "sh", "-c", line, agent="ana", **given)
 
 
 @needs_namespaces
@@ -80,7 +67,7 @@ def codex(own_hub):
 def _in_codex(box, codex, line, announced=None):
     """Run a call as Codex does, with a read-only git dir."""
     enter = f"mount --bind .git .git && mount -o remount,ro,bind .git && export CODEX_THREAD_ID={codex.session}"
-    words = (*_sandbox(box), "sh", "-c", f"{enter} && {line}")
+    words = (*sandbox(box), "sh", "-c", f"{enter} && {line}")
     return codex.call("Bash", {"command": announced or line}, lambda: box.run(*words), check=False).result
 
 

@@ -21,8 +21,8 @@ from synapse_hub.team import backup, identity
 from tests.faults.scale import variants
 from tests.hub.services import FakeClock, running, take
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin
+from tests.support.console_examples import OWNER, matches, steps_of
 from tests.support.waiting import until
-from tests.test_documents import OWNER, _matches, _steps
 
 RECONNECTED_S = 45
 
@@ -32,9 +32,9 @@ def state_of(host):
 
 
 def follow_docs(server, section):
-    for step, expected in _steps(OWNER, section):
+    for step, expected in steps_of(OWNER, section):
         ended = server.run("bash", "-c", "exec 2>&1\n" + step.removeprefix("server$ "))
-        assert ended.code == 0 and _matches(expected, ended.out), f"{step}\n{ended.out}"
+        assert ended.code == 0 and matches(expected, ended.out), f"{step}\n{ended.out}"
 
 
 def connected(owner):

@@ -7,7 +7,7 @@ from pathlib import Path
 from synapse_git.base.constants import REVOCATION_SECONDS
 from synapse_hub.core.commands import ReleaseClaim
 from tests.hub.services import FakeClock, running, take
-from tests.invariants.test_holding import Asker, settle
+from tests.invariants.askers import Asker, settle
 
 
 def test_what_is_taken_away_is_waited_for_until_its_holders_hub_knows(tmp_path: Path) -> None:

@@ -1,10 +1,10 @@
 """Dependencies, settings and editable installs are in the copy, and nothing leads back into the original."""
 
 import sys
-import venv
 
 import pytest
 
+from tests.isolation.dependencies import virtualenv
 from tests.support.box import PROGRAMS
 from tests.support.permissions import CONFINED, needs_modes
 
@@ -17,15 +17,6 @@ class Finder:
 def install():
     sys.meta_path.append(Finder)
 """
-
-
-def virtualenv(box, directory):
-    """With a package ``dep``, and a script that imports the project. Returns its site-packages."""
-    venv.create(directory, symlinks=True)
-    site = next(directory.glob("lib/*/site-packages"))
-    (site / "dep.py").write_text("")
-    box.write(str(directory / "bin/shop"), f"#!{directory}/bin/python\nimport dep, shop\n").chmod(0o755)
-    return site
 
 
 @pytest.mark.parametrize(("place", "kind"), [("repo/.venv", "finder"), ("elsewhere", "path")])

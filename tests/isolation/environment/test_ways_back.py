@@ -9,7 +9,7 @@ import pytest
 
 from synapse_git.isolation.alone import places
 from synapse_git.isolation.toolchains import cargo, yarn
-from tests.isolation.environment.test_environment import virtualenv
+from tests.isolation.dependencies import virtualenv
 
 HALF_DONE = 'print("half done")\n'
 

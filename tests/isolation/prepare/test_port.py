@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from synapse_git.isolation.prepare import ports, servers
-from tests.isolation.prepare.test_prepare import add_worktree
+from tests.isolation.checkouts import add_worktree
 from tests.support.box import PROGRAMS
 from tests.support.permissions import CONFINED, needs_modes
 

@@ -9,9 +9,10 @@ from itertools import count
 import pytest
 
 from synapse_git.isolation.prepare import missing, prepared_state
+from tests.faults.dying import DIE_AT_A_STEP
 from tests.faults.scale import LONG
-from tests.faults.test_killed_split import DIE_AT_A_STEP
-from tests.isolation.environment.test_environment import virtualenv
+from tests.isolation.checkouts import add_submodule, add_worktree
+from tests.isolation.dependencies import virtualenv
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS
 from tests.support.permissions import CONFINED, needs_modes
@@ -19,21 +20,10 @@ from tests.support.permissions import CONFINED, needs_modes
 INSTALLED = ("node_modules/dep/index.js", "node_modules/other/index.js", ".env")
 
 
-def add_worktree(box, root, place="../cart"):
-    box.done("git", "worktree", "add", "-q", "-b", "cart", place, cwd=root)
-    return (root / place).resolve()
-
-
 def prepared(box, there, **given):
     ended = box.synapse("prepare", "--json", cwd=there, **given)
     assert ended.code == 0, ended.text
     return ended.json()
-
-
-def add_submodule(box, root, source, path):
-    box.done("git", "-c", "protocol.file.allow=always", "submodule", "-q", "add", source, path, cwd=root)
-    box.done("git", "-c", "protocol.file.allow=always", "submodule", "-q", "update", "--init", "--recursive", cwd=root)
-    box.done("git", "commit", "-qm", "submodule", cwd=root)
 
 
 @pytest.mark.parametrize("place", ["../cart", "data/worktrees/cart"])

@@ -6,9 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.changes.recorded import numbered
-from tests.isolation.environment.test_environment import virtualenv
-from tests.isolation.prepare.test_prepare import add_submodule
-from tests.isolation.toolchains.test_package_managers import install_with_pnpm, poetry_virtualenv
+from tests.isolation.checkouts import add_submodule
+from tests.isolation.dependencies import install_with_pnpm, poetry_virtualenv, virtualenv
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import PROGRAMS
 from tests.support.permissions import CONFINED, needs_modes

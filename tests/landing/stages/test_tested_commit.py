@@ -7,7 +7,7 @@ import time
 import pytest
 
 from synapse_git.base import processes
-from tests.isolation.environment.test_environment import virtualenv
+from tests.isolation.dependencies import virtualenv
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 

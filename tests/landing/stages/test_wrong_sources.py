@@ -1,7 +1,7 @@
 """`land` warns where a worktree's tests may have used the sources of the main checkout."""
 
 from synapse_git.isolation.prepare import missing
-from tests.isolation.environment.test_environment import virtualenv
+from tests.isolation.dependencies import virtualenv
 
 
 def test_a_worktree_lacks_and_gets_the_active_virtualenv_outside_the_checkout(project):

@@ -5,8 +5,8 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
-from tests.isolation.environment.test_environment import virtualenv
-from tests.landing.tidy.test_tidy import tidy
+from tests.isolation.dependencies import virtualenv
+from tests.landing.tidy.tidying import tidy
 
 DOUBTFUL = ["out/results.csv", "logs/run/best.ckpt", "build/notes.md", "model.obj", "run.log", ".venv/src/lib/x.py"]
 REBUILDABLE = ["node_modules/x/i.js", "src/__pycache__/a.pyc", "target/CACHEDIR.TAG", ".venv/pyvenv.cfg", ".venv/bin/x"]

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.faults.scale import variants
+from tests.landing.tidy.tidying import tidy
 
 SUBMODULE = "git -c protocol.file.allow=always submodule -q"
 
@@ -10,17 +11,6 @@ SUBMODULE = "git -c protocol.file.allow=always submodule -q"
 def progress(project):
     rows = project.box.synapse("status", "--json", cwd=project.root).json()["branches"]
     return {row["name"]: row["progress"] for row in rows if not row["main"]}
-
-
-def tidy(project, *options):
-    """By worktree: its status, or why it is kept."""
-    ended = project.box.synapse("tidy", "--json", *options, cwd=project.root)
-    assert ended.code == 0, ended.text
-    return {row["worktree"].rpartition("/")[2]: _outcome(row) for row in ended.json()["branches"]}
-
-
-def _outcome(row):
-    return row["detail"].partition(", such as")[0] if row["status"] == "kept" else row["status"]
 
 
 MERGES = ["merge -q --squash origin/one", "merge -q --no-ff --no-edit origin/one", "cherry-pick ..origin/one"]

@@ -4,9 +4,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.hub.api.page.test_requests import Visit
-from tests.simulated_agent.agent import SimulatedAgent
-from tests.simulated_agent.routes import OwnProcess
+from tests.hub.api.page.daily_work import another_session, commit_all
+from tests.hub.api.page.visits import Visit
 from tests.support import shop
 from tests.support.reviewing import link, start_agent, turn
 from tests.support.waiting import until
@@ -21,14 +20,6 @@ def agent(box):
     with turn(agent, "First wish"):
         agent.edit("list.txt", "item b", "bread")
     return agent
-
-
-def commit_all(box):
-    box.done("sh", "-c", "git add . && git commit -qm all")
-
-
-def another_session(box, session):
-    return SimulatedAgent.started(box, box.cwd, session, route=OwnProcess, batches=False)
 
 
 def test_the_page_follows_sessions_and_their_commits(box, agent, chromium):

@@ -2,9 +2,8 @@
 
 import pytest
 
-from tests.hub.api.page.test_all_day import commit_all
-from tests.hub.api.page.test_in_browser import dialog, result
-from tests.hub.api.page.test_requests import Visit
+from tests.hub.api.page.daily_work import commit_all
+from tests.hub.api.page.visits import Visit, dialog, result
 from tests.support import shop
 from tests.support.live_terminal import live_view
 from tests.support.reviewing import link, start_agent, turn

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.hub.api.page.visits import dialog, result
 from tests.support import shop
 from tests.support.reviewing import link, start_agent, turn
 from tests.support.waiting import until
@@ -33,18 +34,6 @@ def agent(box):
 
 def on_disk(box):
     return (box.cwd / "app.py").read_text(), (box.cwd / ODD_NAME).exists()
-
-
-def result(page, text):
-    """Wait for the result of an action, and close it."""
-    page.wait_until("!document.body.matches('.busy') && window.result.textContent")
-    assert text in page.texts("#result")[0]
-    assert page.run("document.images.length") == 0
-    page.press("Escape")
-
-
-def dialog(page):
-    return page.wait_until("document.querySelector('dialog[open]')?.textContent")
 
 
 def test_a_hunk_a_file_and_a_turn_are_undone_and_redone(box, agent, chromium):

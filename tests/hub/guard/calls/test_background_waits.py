@@ -8,13 +8,11 @@ import pytest
 
 from synapse_git.client.hook_protocol import ATTENDED
 from tests.cli.waiting_claims import until_queued
+from tests.hub.guard.calls.attended_agent import FILE, attended
 from tests.hub.team.hosts import pair
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.simulated_agent.routes import OwnProcess
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until
-
-FILE = "src/a.py"
 
 
 class Wait:
@@ -36,12 +34,6 @@ class Wait:
         if wakes:
             self._agent.event("UserPromptSubmit", prompt="<task-notification>completed</task-notification>")
         return self._log.read_text()
-
-
-def attended(box):
-    agent = SimulatedAgent.started(box, route=OwnProcess, env={ATTENDED: "1"})
-    agent.event("UserPromptSubmit", prompt="change the basket")
-    return agent
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.hub.guard.calls.automatic_claims import held
 from tests.simulated_agent import answers
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.programs import named
@@ -31,16 +32,6 @@ def project(box: Box, repo: Path) -> Path:
 def before(session: SimulatedAgent, path: Path | str, kind: str = "write") -> str:
     """What is said to a session that is about to change ``path``."""
     return session.begin_edit(path, kind).text
-
-
-def held(box: Box) -> dict[str, list[str]]:
-    """Whose automatic claims there are, and on what."""
-    claims = box.synapse("status", "--json").json()["claims"]
-    found: dict[str, list[str]] = {}
-    for one in claims:
-        if one["task_id"].startswith("auto:"):
-            found.setdefault(one["owner"], []).extend(one["paths"])
-    return found
 
 
 def test_what_another_claimed_is_refused_before_it_is_edited(box: Box, project: Path) -> None:

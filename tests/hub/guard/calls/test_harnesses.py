@@ -10,7 +10,7 @@ import pytest
 from synapse_git.agents.programs import PROGRAMS as CODING_AGENTS
 from synapse_git.cli.common.agent_setup import asking
 from tests.faults.scale import variants
-from tests.hub.guard.calls.test_claude import held
+from tests.hub.guard.calls.automatic_claims import held
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.programs import AGENT_PROGRAMS, EDIT_TOOLS, installed_as, named
 from tests.simulated_agent.routes import InstalledHooks

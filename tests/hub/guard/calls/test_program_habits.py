@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from tests.hub.guard.calls.test_senders import MARKS, SHELLS, sender
+from tests.hub.guard.calls.senders import MARKS, SHELLS, sender
 from tests.hub.guard.commanding import box, repo, sh
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess

@@ -6,8 +6,8 @@ from functools import partial
 
 import pytest
 
-from tests.cli.status.test_waiters import waits
-from tests.hub.guard.calls.test_background_waits import FILE, attended
+from tests.cli.status.views import waits
+from tests.hub.guard.calls.attended_agent import FILE, attended
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.waiting import until

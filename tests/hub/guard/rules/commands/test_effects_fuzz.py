@@ -22,6 +22,7 @@ from synapse_hub.guard.shell.files.file_commands import describe, may_write
 from synapse_hub.guard.shell.model import effects
 from synapse_hub.guard.shell.parser import TooComplex, read
 from tests.faults import scale
+from tests.hub.guard.rules.commands.scratch_repository import MARK_AS_GUARDED, environment
 
 # Every piece of work is a line that starts with "work", and is in one place only.
 SET_UP = """
@@ -35,14 +36,6 @@ mkdir fresh
 for f in a 'b c' staged d/x.py d/e/z.py new d/new.py fresh/f .env d/e/local.env; do echo "work in $f" >>"$f"; done
 git add staged
 """
-# The guard asks Git only in a repository that has its hook.
-MARK_AS_GUARDED = "mkdir .git/hooks && printf '\\n# synapse-git hook \\n' >.git/hooks/pre-applypatch"
-
-
-def environment(top):
-    identity = {f"GIT_{role}_{part}": "t" for role in ("AUTHOR", "COMMITTER") for part in ("NAME", "EMAIL")}
-    isolated = {"HOME": os.devnull, "GIT_CONFIG_NOSYSTEM": "1", "GIT_CEILING_DIRECTORIES": str(top.parent)}
-    return {"PATH": os.environ["PATH"], "LC_ALL": "C", "GIT_EDITOR": "true", **identity, **isolated}
 
 
 def run(top, *words, directory=None):

@@ -11,7 +11,7 @@ import pytest
 from synapse_hub.guard.rules.commands.resolve import expanded
 from synapse_hub.guard.shell.parser import TooComplex, read
 from tests.faults import scale
-from tests.hub.guard.rules.commands.test_effects_fuzz import MARK_AS_GUARDED, environment
+from tests.hub.guard.rules.commands.scratch_repository import MARK_AS_GUARDED, environment
 
 SET_UP = """
 git init -q -b main --template= . && mkdir -p d/e hollow fresh build && echo build >.gitignore && ln -s d link

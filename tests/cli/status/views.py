@@ -1,0 +1,41 @@
+"""Read what `status`, the overview and the read-only page show."""
+
+from __future__ import annotations
+
+import http.client
+from urllib.parse import urlsplit
+
+from synapse_git.client import hub_client
+from tests.support.box import Box
+
+
+def link(box: Box) -> str:
+    return str(box.done("synapse-git", "web", "--no-browser", "--read-only").strip())
+
+
+def fetch(url: str, **headers: str) -> tuple[int, str, str]:
+    """Status, cookie and text."""
+    place = urlsplit(url)
+    line = http.client.HTTPConnection(str(place.hostname), place.port, timeout=10)
+    line.request("GET", f"{place.path}?{place.query}", headers=headers)
+    answer = line.getresponse()
+    found = answer.status, (answer.getheader("set-cookie") or "").partition(";")[0], answer.read().decode()
+    line.close()
+    return found
+
+
+def overview(box):
+    return hub_client.query(box.env, "/v2/overview").document
+
+
+def waiting(box):
+    agents = (agent for worktree in overview(box)["worktrees"] for agent in worktree["agents"])
+    return {(agent["name"], wait["for"]) for agent in agents for wait in agent["waits"]}
+
+
+def status(box):
+    return box.synapse("status", "--json").json()
+
+
+def waits(box):
+    return {(wait["agent"], wait["for"]) for wait in status(box)["waits"]}

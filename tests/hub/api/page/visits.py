@@ -1,0 +1,62 @@
+"""Use the page: by its requests, or in a browser."""
+
+import json
+from urllib.parse import parse_qs, urlsplit
+
+import httpx
+
+from tests.cli.status.views import overview
+
+
+class Visit:
+    """An opened link."""
+
+    def __init__(self, box, url):
+        self.box = box
+        self.base = url.partition("?")[0]
+        self.page = self._send("GET", url)
+        self.headers = {
+            "Cookie": self.page.headers["set-cookie"].partition(";")[0],
+            "Origin": f"http://{urlsplit(url).netloc}",
+            "Synapse-Secret": parse_qs(urlsplit(url).fragment).get("secret", [""])[0],
+        }
+
+    def _send(self, method, url, **given):
+        # Loading certificates, which plain HTTP does not need, takes longer than the request.
+        return httpx.request(method, url, trust_env=False, verify=False, timeout=60, **given)
+
+    def get(self, name, **query):
+        return self._send("GET", self.base + name, params=query, headers=self.headers)
+
+    def post(self, action, body, changed_headers=None):
+        headers = {name: value for name, value in (self.headers | (changed_headers or {})).items() if value}
+        return self._send("POST", self.base + action, content=json.dumps(body), headers=headers)
+
+    def shown(self, part="1", writer="claude-1", root=None):
+        """The body that undoes all of a part, and its diff."""
+        ids = {place["root"]: place["worktree"] for place in overview(self.box)["worktrees"]}
+        query = {"worktree": ids[str(root or self.box.cwd)], "writer": writer, "part": part}
+        diff = self.get("diff", **query).json()
+        return query | {"version": diff["version"]}, diff
+
+    def of_file(self, name, hunk=None, part="1"):
+        body, diff = self.shown(part)
+        (file,) = (file for file in diff["files"] if file["name"] == name)
+        return body | {"path": file["paths"][0], "version": file["version"], "hunk": hunk}
+
+    def undo(self, body):
+        answer = self.post("undo", body)
+        assert answer.status_code == 200, answer.text
+        return answer.json()
+
+
+def result(page, text):
+    """Wait for the result of an action, and close it."""
+    page.wait_until("!document.body.matches('.busy') && window.result.textContent")
+    assert text in page.texts("#result")[0]
+    assert page.run("document.images.length") == 0
+    page.press("Escape")
+
+
+def dialog(page):
+    return page.wait_until("document.querySelector('dialog[open]')?.textContent")

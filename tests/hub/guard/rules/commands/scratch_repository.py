@@ -1,0 +1,14 @@
+"""Set up a scratch repository in which generated commands run."""
+
+from __future__ import annotations
+
+import os
+
+# The guard asks Git only in a repository that has its hook.
+MARK_AS_GUARDED = "mkdir .git/hooks && printf '\\n# synapse-git hook \\n' >.git/hooks/pre-applypatch"
+
+
+def environment(top):
+    identity = {f"GIT_{role}_{part}": "t" for role in ("AUTHOR", "COMMITTER") for part in ("NAME", "EMAIL")}
+    isolated = {"HOME": os.devnull, "GIT_CONFIG_NOSYSTEM": "1", "GIT_CEILING_DIRECTORIES": str(top.parent)}
+    return {"PATH": os.environ["PATH"], "LC_ALL": "C", "GIT_EDITOR": "true", **identity, **isolated}
