@@ -531,10 +531,8 @@ class _Shell:
         return [*words[:_MAX_WORDS], None] if len(words) > _MAX_WORDS else words
 
     def _command(self, node: Node, more: list[Node]) -> _Outcome:
-        """``more``: its arguments after a redirection."""
-        groups = syntax.adjacent([part for part in node.children if part.type not in syntax.REDIRECTS])
-        assignments = [group for group in groups if group[0].type == "variable_assignment"]
-        parts = [part for group in groups if group[0].type != "variable_assignment" for part in group]
+        """Run a simple command: assign, expand its words, and call it. ``more``: its arguments after a redirection."""
+        assignments, parts = _assignments_and_words(node)
         prefix = self._subshell() if assignments and parts else self
         assigned = [prefix._assign(*group) for group in assignments]
         env = self._scope.environment() | {name: next(iter(prefix.variable(name) or ()), None) for name in assigned}
@@ -542,8 +540,7 @@ class _Shell:
             if part.type == "subshell":  # time ( … )
                 return self._compound(part)
         name = text_of(node.child_by_field_name("name"))
-        filters = name == "grep" and self._stdin is not _unknown
-        self._searches = name not in READERS or name in _NEED_ARGUMENTS or name in SIGNALLERS or filters
+        self._searches = self._needs_arguments(name)
         words = self._words([*parts, *more], assigns=name in ("env", "sudo") and name not in self._scope.functions)
         self._searches = True
         if words and words[0] in self._scope.functions:
@@ -551,6 +548,11 @@ class _Shell:
         if words == ["continue"] and self._is_in_loop and not self._calling:
             return _Outcome(True, str, continues=True)
         return self._run(words, self._scope.directory, env)
+
+    def _needs_arguments(self, program: str) -> bool:
+        """Are the program's arguments worth a search of the disk?"""
+        filters = program == "grep" and self._stdin is not _unknown
+        return program not in READERS or program in _NEED_ARGUMENTS or program in SIGNALLERS or filters
 
     def _call(self, name: str, parameters: list[Word]) -> _Outcome:
         if name in self._calling:
@@ -697,6 +699,14 @@ class _Shell:
 
 def _is_reader(words: list[Word]) -> bool:
     return program_of(words) in READERS and program_of(words) not in SIGNALLERS
+
+
+def _assignments_and_words(command: Node) -> tuple[list[list[Node]], list[Node]]:
+    """Split a command into the nodes of each ``NAME=VALUE`` before it, and those of its words."""
+    groups = syntax.adjacent([part for part in command.children if part.type not in syntax.REDIRECTS])
+    assignments = [group for group in groups if group[0].type == "variable_assignment"]
+    parts = [part for group in groups if group[0].type != "variable_assignment" for part in group]
+    return assignments, parts
 
 
 def _ends_with_grep(stages: Sequence[Stage]) -> bool:

@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import os
+from typing import TypeAlias, assert_never
 
 from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.rules.model.facts import (
     CheckedOutBranch,
     Damage,
+    ForcedPermanentBranch,
     ForeignWorktree,
     PartialStaging,
     Privileged,
     PrunedWorktree,
     PushedAmend,
     PushToMain,
+    Question,
     RemovedFolders,
     RemovedRepositories,
     Setting,
     StaleIndex,
     StrayEntries,
+    Unchecked,
     UnnamedTargets,
 )
 from synapse_hub.guard.rules.verdicts.objections import STRUCTURAL_SETTINGS
@@ -27,6 +31,66 @@ from synapse_hub.guard.rules.wording import advice, phrases
 
 _MAX_NAMED = 3
 _IF_INTENDED = f'If that is intended:  {advice.OVERRIDE}="why" git commit …'
+
+FixedFact: TypeAlias = (
+    RemovedRepositories
+    | RemovedFolders
+    | PushToMain
+    | PrunedWorktree
+    | PartialStaging
+    | StaleIndex
+    | PushedAmend
+    | UnnamedTargets
+    | StrayEntries
+    | Setting
+    | Privileged
+    | ForeignWorktree
+    | CheckedOutBranch
+    | Damage
+    | ForcedPermanentBranch
+    | Question
+    | Unchecked
+)
+
+
+def of(command: str, fact: FixedFact) -> Explanation:  # noqa: C901 - one case for each kind of fact
+    """Word a fact that needs neither the harms nor the reader."""
+    match fact:
+        case RemovedRepositories() | RemovedFolders():
+            return unrecoverable(command, fact)
+        case PushToMain():
+            return push_to_main(command, fact)
+        case PrunedWorktree():
+            return pruned_worktree(command, fact)
+        case PartialStaging():
+            return partial_staging(command, fact)
+        case StaleIndex():
+            return stale_index(command, fact)
+        case PushedAmend():
+            return pushed_amend(command, fact)
+        case UnnamedTargets():
+            return unnamed_targets(command, fact)
+        case StrayEntries():
+            return stray_entries(command, fact)
+        case Setting():
+            return setting(command, fact)
+        case Privileged():
+            return privileged(command, fact)
+        case ForeignWorktree():
+            return foreign_worktree(command, fact)
+        case CheckedOutBranch():
+            return checked_out_branch(command, fact)
+        case Damage():
+            return damage(command, fact)
+        case ForcedPermanentBranch(branch):
+            shown = texts.said(branch)
+            return Explanation(f"{command} would take commits off the remote's {shown}. Others may build on it.")
+        case Question(stake, ways):
+            return Explanation(stake.question, ways)
+        case Unchecked(why):
+            return Explanation(f"this call would touch another agent's work, and could not be checked: {why}")
+        case _:
+            assert_never(fact)
 
 
 def unrecoverable(command: str, removed: RemovedRepositories | RemovedFolders) -> Explanation:
