@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from tests.hub.guard.calls.senders import MARKS, SHELLS
+from tests.hub.guard.calls.senders import MARKS, SHELLS, sender
 from tests.hub.guard.commanding import box, repo, sh
 from tests.simulated_agent.agent import SimulatedAgent
 
-__all__ = ["box", "repo"]
+__all__ = ["box", "repo", "sender"]
 
 
 def owners(box, repo):
