@@ -3,7 +3,7 @@
 import pytest
 
 from synapse_git.history.lines.writers import Writer
-from tests.changes.dividing.test_ties import plan
+from tests.changes.dividing.shared_files import plan
 from tests.changes.recorded import Recorded
 
 BEN = Writer(("ben",))
