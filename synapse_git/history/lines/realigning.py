@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from synapse_git.history.lines import (
     definition_diff,
@@ -15,6 +15,7 @@ from synapse_git.history.lines.line_matching import is_significant, without_end
 from synapse_git.history.lines.marked_lines import (
     FRESH,
     Line,
+    Undone,
     Written,
     current,
     from_head,
@@ -88,26 +89,48 @@ def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Li
 
 
 def realigned(lines: list[Line]) -> Written:
-    """A diff of two versions can take a line of HEAD for moved although it never was. Then it is nobody's change."""
-    removed = {line.text for line in lines if line.removed_by and not line.added_by}
-    doubled = removed and removed.intersection(line.text for line in lines if line.added_by and not line.removed_by)
+    """Diff the file against HEAD anew, if the last write seems to have moved a line of HEAD.
+
+    A diff of two versions can take such a line for moved although it never was. Then it is nobody's change.
+    The cheap search for those lines comes first, so that most writes need no second diff.
+    """
+    doubled = _doubled_texts(lines)
     fresh = {line.text for line in lines if FRESH in (line.added_by, line.removed_by)} if doubled else set()
     if not any(map(is_significant, doubled & fresh)):
         return Written(lines, [])
     aligned = diffed_against(lines, [line.text for line in lines if not line.added_by])
     before, after = _changes(lines), _changes(aligned)
-    # Among functions with equal lines, a shorter diff may give an earlier writer changes that it has never made.
-    invented = [line for line in after - before if not (line.added_by | line.removed_by) & FRESH]
-    if after.total() >= before.total() or any(is_significant(line.text) for line in invented):
-        return Written(lines, [])
-    # Where two functions have changed places, others' changes were made to the one that is on record as staying.
-    moves_another = definition_diff.defined_names(line.text for line in after - before) and owners(lines) - FRESH
-    if moves_another or _count_strays(aligned) > _count_strays(lines):
+    is_shorter = after.total() < before.total()
+    if not is_shorter or _misplaces_changes(lines, aligned, after - before):
         return Written(lines, [])
     cancelled = [line for line in (before - after).elements() if line.text in doubled]
+    return Written(aligned, _undone_by_cancelling(cancelled))
+
+
+def _doubled_texts(lines: Sequence[Line]) -> set[bytes]:
+    """Find the texts that are on record both as removed from HEAD and as added."""
+    removed = {line.text for line in lines if line.removed_by and not line.added_by}
+    if not removed:
+        return removed
+    return removed.intersection(line.text for line in lines if line.added_by and not line.removed_by)
+
+
+def _misplaces_changes(lines: Sequence[Line], aligned: Sequence[Line], gained: Collection[Line]) -> bool:
+    """Does ``aligned`` put a change where it was not made? ``gained``: its changes that ``lines`` do not have."""
+    # Among functions with equal lines, a shorter diff may give an earlier writer changes that it has never made.
+    invented = [line for line in gained if not (line.added_by | line.removed_by) & FRESH]
+    if any(is_significant(line.text) for line in invented):
+        return True
+    # Where two functions have changed places, others' changes were made to the one that is on record as staying.
+    moves_another = definition_diff.defined_names(line.text for line in gained) and owners(lines) - FRESH
+    return bool(moves_another) or _count_strays(aligned) > _count_strays(lines)
+
+
+def _undone_by_cancelling(cancelled: Sequence[Line]) -> list[Undone]:
+    """Select the earlier writes' changes among those that the new diff no longer has."""
     added = (line for line in cancelled if line.added_by and not line.added_by & FRESH)
     back = ((line.removed_by, line.text) for line in cancelled if line.removed_by - FRESH)
-    return Written(aligned, undone_by_owners(added, back))
+    return undone_by_owners(added, back)
 
 
 def _count_strays(lines: Sequence[Line]) -> int:

@@ -15,7 +15,7 @@ from synapse_git.history.recording.drafts import Draft
 from synapse_git.history.recording.losses.earlier_writers import have_one_writer
 from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.losses.rewinds import REWIND
-from synapse_git.history.recording.losses.survival import Survival
+from synapse_git.history.recording.losses.survival import Divided, Survival
 from synapse_git.history.storage import selection, turns
 from synapse_git.history.storage.records import Copy, Entry, FileState
 from synapse_git.history.storage.store import Store
@@ -91,33 +91,50 @@ class Entries:
         return now
 
     def _with_losses(self, entry: Entry, draft: Draft, old: FileState, *, put_back: bool) -> Entry:
-        one, lost, survival = draft.reading, draft.undone, self._survival
-        if draft.cause.reason == REWIND:  # the person has asked for it, so only other agents can lose something
-            lost = [hunk for hunk in lost if any(owner.agents for owner in hunk.owners)]
-        reset = not one.mode or one.clean
+        """Divide the undone changes into stashed and lost ones, and drop those that are no loss.
+
+        The stash comes first, since the entry lists those changes whoever owns them. A writer's ordinary edit of its
+        own lines then needs no further search. Formatting comes last: a reset that takes only that is still a removal.
+        """
+        reset = _is_reset(draft)
         removal = reset or put_back or draft.overwritten
-        stash, stashed = "", list[Undone]()
-        if survival:
-            stash, (stashed, lost) = survival.in_stash(one.path, lost, draft.old.whole)
-        own = all(owner.candidates == entry.writer.candidates for hunk in lost for owner in hunk.owners)
+        stash, (stashed, lost) = self._in_stash(draft)
+        own = _are_all_by(entry.writer, lost)
         if own and not removal and not entry.writer.seen:
             lost = []
-        if not survival and self._others.is_outward_link(one.path, old):
-            lost = []
-        if _matters(lost) and self._others.has_a_twin(one.path, old, entry.writer, one.changed_at):
-            lost = []
-        if survival and _matters(lost):
-            lost = survival.not_committed(one.path, lost, draft.base, old.since, draft.old.whole)
-        if _matters(lost) and not own:
-            lost = self._others.not_copied(one.path, lost, entry.writer)
+        lost = self._not_elsewhere(lost, draft, old, own=own)
         removal = removal and _matters([*lost, *stashed])
         if lost and not own:
             lost = _without_formatting(lost, draft, reset=reset)
             removal = removal and (reset or _matters([*lost, *stashed]))
         entry = replace(entry, lost=tuple(lost), stashed=tuple(stashed), stash=stash, removal=removal)
-        if lost and reset and draft.cause.unnamed:
-            entry = replace(entry, unnamed=True, lost=tuple(map(_as_before_inheriting, lost)))
-        return replace(entry, ownership=old.ownership) if entry.victims and not stash and old.ownership.runs else entry
+        return _with_earlier_owners(entry, draft, old)
+
+    def _in_stash(self, draft: Draft) -> tuple[str, Divided]:
+        """Find the stash entry that has some of the undone changes, and which ones. Its id is '' if there is none."""
+        hunks = draft.undone
+        if draft.cause.reason == REWIND:  # the person has asked for it, so only other agents can lose something
+            hunks = [hunk for hunk in hunks if any(owner.agents for owner in hunk.owners)]
+        if not self._survival:
+            return "", Divided([], hunks)
+        return self._survival.in_stash(draft.path, hunks, draft.old.whole)
+
+    def _not_elsewhere(self, lost: list[Undone], draft: Draft, old: FileState, *, own: bool) -> list[Undone]:
+        """Drop what survives behind a link, in a copy of the file, in a commit, or among another file's new lines.
+
+        The checks for the whole file come first, and no search runs once nothing significant is left.
+        ``own``: the changes are all the writer's.
+        """
+        path, writer = draft.path, draft.cause.writer
+        if not self._survival and self._others.is_outward_link(path, old):
+            return []
+        if _matters(lost) and self._others.has_a_twin(path, old, writer, draft.reading.changed_at):
+            return []
+        if self._survival and _matters(lost):
+            lost = self._survival.not_committed(path, lost, draft.base, old.since, draft.old.whole)
+        if _matters(lost) and not own:
+            lost = self._others.not_copied(path, lost, writer)
+        return lost
 
 
 def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
@@ -135,6 +152,24 @@ def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
 def _without_placeholder(copy: Copy) -> Copy:
     """The blob of a nested repository only stands for it, and must never be written back."""
     return replace(copy, blob="") if copy.mode == GITLINK else copy
+
+
+def _is_reset(draft: Draft) -> bool:
+    """Is the file deleted, or as HEAD has it?"""
+    return not draft.reading.mode or draft.reading.clean
+
+
+def _are_all_by(writer: Writer, hunks: list[Undone]) -> bool:
+    return all(owner.candidates == writer.candidates for hunk in hunks for owner in hunk.owners)
+
+
+def _with_earlier_owners(entry: Entry, draft: Draft, old: FileState) -> Entry:
+    """Note whose the lost lines were. Inherited ones are settled first, since that decides who the victims are."""
+    if entry.lost and _is_reset(draft) and draft.cause.unnamed:
+        entry = replace(entry, unnamed=True, lost=tuple(map(_as_before_inheriting, entry.lost)))
+    if entry.victims and not entry.stash and old.ownership.runs:
+        entry = replace(entry, ownership=old.ownership)
+    return entry
 
 
 def _as_before_inheriting(hunk: Undone) -> Undone:
