@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.commit import later_edits
@@ -35,34 +35,56 @@ class TurnResult(NamedTuple):
 
 
 def of(work: TurnWork, file: FileWork) -> TurnResult | None:
-    """None if the file has to be divided by its line owners. Raises: CheckoutError."""
+    """Find the version that the turns left. None if the file has to be divided by its line owners.
+
+    Raises: CheckoutError.
+    """
     span = work.span_in(file)
     if span is None or file.content is None or not _head_is_as_found(work, file, span):
         return None
-    blob, writes = span.left, span.later
-    later = frozenset(write.writer for write in writes)
-    content = blob.content or b""
-    own = frozenset({Writer((work.agent,))})
-    if b"\0" in content or b"\0" in file.content:
-        tie = Tie(file.path, 0, "superseded", own, later, "the file was rewritten")
-        return TurnResult(_part(file, blob), None, [tie] if content != file.content else [])
+    is_binary = b"\0" in (span.left.content or b"") or b"\0" in file.content
+    return _of_binary(work, file, span) if is_binary else _of_text(work, file, span)
+
+
+def _of_binary(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult:
+    ties = []
+    if (span.left.content or b"") != file.content:
+        own = frozenset({Writer((work.agent,))})
+        later = frozenset(write.writer for write in span.later)
+        ties.append(Tie(file.path, 0, "superseded", own, later, "the file was rewritten"))
+    return TurnResult(_part(file, span.left), None, ties)
+
+
+def _of_text(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult | None:
+    """Leave out the lines that were deleted since. None if that breaks the syntax, or if no change remains."""
+    content = span.left.content or b""
     left = [line for line in _against_head(work, file, content) if not line.removed_by]
-    deleted = _deleted(left, writes)
+    deleted = _deleted(left, span.later)
     kept = b"".join(line.text for index, line in enumerate(left) if index not in deleted)
     lines = _against_head(work, file, kept)
     has_broken_syntax = bool(deleted) and _count_errors(file, kept) > _count_errors(file, content)
     if has_broken_syntax or not line_owners.owners(lines):
         return None
-    removers = {line.text: line.removed_by & later for line in file.owned.lines or ()}
-    harmless = _renamed_or_extended(work, file) if later else set()
-    ties = []
-    for number, indexes in later_edits.rewritten(line_matching.split(content), line_matching.split(file.content)):
-        added = [left[index].text for index in indexes if left[index].added_by and index not in deleted]
-        if texts := [text for text in added if text not in harmless]:
-            ties.append(Tie(file.path, number, "superseded", own, removers.get(texts[0]) or later, _REWRITTEN))
+    added = {index: line.text for index, line in enumerate(left) if line.added_by and index not in deleted}
+    ties = _rewritten_lines(work, file, span, added)
     selection = Selection(lines, [not line.removed_by for line in lines])
     cut = Cut(file_cuts.paths_of(file), selection, kept, lambda _: True, is_earlier=True)
-    return TurnResult(_part(file, Blob(blob.mode, kept)), cut, ties, lacks_lines=bool(deleted))
+    return TurnResult(_part(file, Blob(span.left.mode, kept)), cut, ties, lacks_lines=bool(deleted))
+
+
+def _rewritten_lines(work: TurnWork, file: FileWork, span: TurnSpan, added: Mapping[int, bytes]) -> list[Tie]:
+    """Make a tie for each place where the turns' lines were rewritten since. ``added``: those lines, by index."""
+    own = frozenset({Writer((work.agent,))})
+    later = frozenset(write.writer for write in span.later)
+    removers = {line.text: line.removed_by & later for line in file.owned.lines or ()}
+    harmless = _renamed_or_extended(work, file) if later else set()
+    left, present = line_matching.split(span.left.content or b""), line_matching.split(file.content or b"")
+    ties = []
+    for number, indexes in later_edits.rewritten(left, present):
+        texts = [added[index] for index in indexes if index in added and added[index] not in harmless]
+        if texts:
+            ties.append(Tie(file.path, number, "superseded", own, removers.get(texts[0]) or later, _REWRITTEN))
+    return ties
 
 
 def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from synapse_git.base import texts
@@ -17,6 +17,9 @@ from synapse_git.changes.work.checkout_work import matches
 _LINKED = "it exchanges names with another file. Choose both files"
 _SHOWN_PLACES = 10
 _PART_ID = re.compile(r"(\w+):([0-9]{1,9})-([0-9]{1,9})")
+
+_Chosen = Mapping[str, Sequence[Offer]]
+"""By path, the changes to undo."""
 
 
 def other_ends(files: Sequence[FileOffers], request: Request) -> set[str]:
@@ -35,39 +38,53 @@ def narrowed(files: Sequence[FileOffers], request: Request, draft: Draft, unname
     parts = _parts_by_id(files, moves, request.changes)
     in_new_files = _parts_of_new_files(files, moves, request.lines) if request.lists_changes else {}
     parts |= {part.id: part for part in in_new_files.values()}
+    draft = replace(draft, left=[place for place in draft.left if place.path not in unnamed])
     if request.changes:
         wanted = moves.complete(_by_id(files, set(request.changes) - parts.keys()))
+        chosen = _by_path(files, wanted, parts.values())
+        draft = _without_unchosen_obstacles(draft, chosen)
     else:
         named = [file for file in files if file.path not in unnamed]
         wanted = moves.complete(_in_ranges(named, request.lines))
+        chosen = _by_path(files, wanted, parts.values())
+        draft = _with_missed_ranges(files, [lines for lines in request.lines if lines not in in_new_files], draft)
+    partial = {file.path for file in files if not _is_all(file, chosen[file.path], request, unnamed)}
+    draft = _with_chosen_steps(files, chosen, partial, draft)
+    labelled = [moves.labelled(offer) for file in files for offer in chosen[file.path]]
+    return replace(draft, chosen=labelled, is_narrowed=bool(draft.is_narrowed or partial or request.lines))
+
+
+def _by_path(files: Sequence[FileOffers], wanted: Collection[Offer], parts: Collection[Offer]) -> _Chosen:
+    """Group the ``wanted`` offers, and the ``parts`` of offers, by their files."""
     chosen = {}
     for file in files:
         chosen[file.path] = [offer for offer in file.offers if offer in wanted]
-        chosen[file.path] += [part for part in parts.values() if part.path == file.path]
-    draft = replace(draft, left=[place for place in draft.left if place.path not in unnamed])
-    if request.changes:
-        draft = replace(
-            draft,
-            is_narrowed=bool(draft.obstacles or draft.left),
-            obstacles=[place for place in draft.obstacles if chosen.get(place.path)],
-            cuts={path: cut for path, cut in draft.cuts.items() if path in draft.steps},
-            left=(),  # they were listed with the offers
-        )
-    else:
-        draft = _with_missed_ranges(files, [lines for lines in request.lines if lines not in in_new_files], draft)
-    partial = {file.path for file in files if not _is_all(file, chosen[file.path], request, unnamed)}
+        chosen[file.path] += [part for part in parts if part.path == file.path]
+    return chosen
+
+
+def _without_unchosen_obstacles(draft: Draft, chosen: _Chosen) -> Draft:
+    """After a choice by ids, only the files with a chosen change can stop the undo."""
+    return replace(
+        draft,
+        is_narrowed=bool(draft.obstacles or draft.left),
+        obstacles=[place for place in draft.obstacles if chosen.get(place.path)],
+        cuts={path: cut for path, cut in draft.cuts.items() if path in draft.steps},
+        left=(),  # they were listed with the offers
+    )
+
+
+def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Collection[str], draft: Draft) -> Draft:
+    """Replace the steps of the ``partial`` files with ones that undo only the chosen changes."""
     draft = draft.without(partial)
     steps, cuts, obstacles = dict(draft.steps), dict(draft.cuts), list(draft.obstacles)
-    labelled: list[Offer] = []
     for file in files:
         offers = chosen[file.path]
-        labelled += map(moves.labelled, offers)
         if offers and file.path in partial:
             steps[file.path], cuts[file.path] = file.only(offers)
         elif offers and file.path not in steps:
             obstacles.append(Left(file.path, "name_taken", detail=_LINKED))
-    is_narrowed = draft.is_narrowed or bool(partial or request.lines)
-    return replace(draft, steps=steps, cuts=cuts, obstacles=obstacles, chosen=labelled, is_narrowed=is_narrowed)
+    return replace(draft, steps=steps, cuts=cuts, obstacles=obstacles)
 
 
 def _is_all(file: FileOffers, chosen: Sequence[Offer], request: Request, unnamed: Collection[str]) -> bool:
