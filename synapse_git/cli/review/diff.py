@@ -82,33 +82,66 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     work = work_access.where_lines_are(context, work, writers, typed)
     pathspecs = work_access.pathspecs(context, work, paths)
     take_handed(context, work, writers, pathspecs)
-    files = everybodys = work.files(pathspecs)
-    if writer:
-        files = [file for file in files if any(map(by(writer), file.owners))]
-        if not files:
-            work_access.check_known(context, work, writer)
+    changed = work.files(pathspecs)
+    files = _files_of(context, work, changed, writer) if writer else changed
     unreadable = work_access.unreadable(context, work, files)
     files = [file for file in files if file.path not in unreadable]
-    names = [writer] if writer and files else names_of({owner for file in files for owner in file.owners})
+    names = writers if writer and files else _owners_names(files)
     if context.json:
-        left_out = {"unreadable": repo_paths.paths_to_wire(sorted(unreadable))} if unreadable else {}
-        documents = [_document(work, files, name, stat=stat) for name in names]
-        output.structure({"writers": documents, **left_out, **work_access.worktree_document(context, work)})
+        _print_json(context, work, files, names, unreadable, stat=stat)
         return
     shown = _text(context, work, files, names, stat=stat, headings=not writer)
     pager.show(shown, work.tree.root, context.env)
     work_access.mention_unreadable(unreadable)
-    if not unreadable and not shown and sys.stdout.isatty():
-        output.message(f"No uncommitted changes{f' by {work_access.called(context, writer)}' if writer else ''}.")
-    if writer and any(owner.is_uncertain for file in everybodys for owner in file.owners):
-        work_access.mention_uncertain(context, work, [writer], pathspecs)
-    if writer and (touch_ups := writer_notes.touch_ups(context, everybodys, writers)):
-        output.message(f"Left out: {touch_ups}.")
-    if writer and any(file.others(by(writer)) for file in work.files()):
-        _mention_ties(context, work, writer, pathspecs)
+    if not unreadable and not shown:
+        _mention_no_changes(context, writer)
+    if writer:
+        _mention_left_out(context, work, writer, changed, pathspecs)
     work_access.mention_submodules(work, writers, pathspecs, typed)
     if writer or not shown:
         work_access.mention_worktrees(context, work, writers, typed)
+
+
+def _files_of(context: Context, work: Work, changed: Sequence[FileWork], writer: str) -> list[FileWork]:
+    """Select the files in which ``writer`` has lines. Refuse a name that nobody has."""
+    files = [file for file in changed if any(map(by(writer), file.owners))]
+    if not files:
+        work_access.check_known(context, work, writer)
+    return files
+
+
+def _owners_names(files: Sequence[FileWork]) -> list[str]:
+    return names_of({owner for file in files for owner in file.owners})
+
+
+def _print_json(
+    context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], unreadable: set[str], *, stat: bool
+) -> None:
+    document: dict[str, Any] = {"writers": [_document(work, files, name, stat=stat) for name in names]}
+    if unreadable:
+        document["unreadable"] = repo_paths.paths_to_wire(sorted(unreadable))
+    output.structure(document | work_access.worktree_document(context, work))
+
+
+def _mention_no_changes(context: Context, writer: str | None) -> None:
+    if not sys.stdout.isatty():
+        return
+    if writer:
+        output.message(f"No uncommitted changes by {work_access.called(context, writer)}.")
+    else:
+        output.message("No uncommitted changes.")
+
+
+def _mention_left_out(
+    context: Context, work: Work, writer: str, changed: Sequence[FileWork], pathspecs: Sequence[str]
+) -> None:
+    """Say what one writer's diff lacks. ``changed``: everybody's files in ``pathspecs``."""
+    if any(owner.is_uncertain for file in changed for owner in file.owners):
+        work_access.mention_uncertain(context, work, [writer], pathspecs)
+    if touch_ups := writer_notes.touch_ups(context, changed, [writer]):
+        output.message(f"Left out: {touch_ups}.")
+    if any(file.others(by(writer)) for file in work.files()):
+        _mention_ties(context, work, writer, pathspecs)
 
 
 def _mention_ties(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:

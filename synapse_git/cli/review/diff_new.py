@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from contextlib import closing
+from typing import Any, NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.turns.review import TurnReview
+from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.work import patches
 from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.cli.common import output, pager, turn_access, work_access
@@ -20,54 +21,90 @@ from synapse_git.views import unseen_turns
 from synapse_git.views.unseen_turns import UnseenTurn
 
 
+class _NewTurn(NamedTuple):
+    """An unseen turn with changes to show. ``writer``: the name that was asked for, else the turn's agent."""
+
+    unseen: UnseenTurn
+    summary: TurnSummary
+    writer: str
+
+
 def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[str], *, stat: bool) -> None:
-    """Of one agent or of all, in any worktree. Looking does not mark them as seen."""
+    """Print the unseen turns of one agent or of all, in any worktree. Looking does not mark them as seen."""
+    unseen = _find_unseen(context, work, agent)
+    changed = sorted({path for found in unseen for path in found.paths})
+    pathspecs = work_access.pathspecs(context, work, paths, among=changed) if changed else []
+    wanted = work_access.WantedFiles(context, work, pathspecs)
+    show_task = guard_settings.read(context.checkout).policy.show_task
+    with closing(TurnReview(work.store, work.tree)) as review:
+        turns = _with_changes(review, unseen, wanted, agent, counted=context.json)
+        if context.json:
+            documents = [_document(work, review, turn, show_task=show_task, stat=stat) for turn in turns]
+            output.structure({"turns": documents} | wanted.document())
+            return
+        options = pager.patch_options(work.tree.root, context.env, stat=stat)
+        sections = []
+        for turn in turns:
+            heading = _heading(work, turn.unseen, show_task=show_task, color="--color" in options)
+            sections.append(heading + diff_turn.text(work, review, turn.summary, options))
+        pager.show(b"\n".join(sections), work.tree.root, context.env)
+    for turn in turns:
+        diff_turn.mention_left_out(context, turn.unseen.turn.agent, turn.summary)
+        diff_turn.in_other_repositories(work, turn.writer, turn.unseen.turn.number, stat=stat).mention()
+    work_access.mention_unreadable(wanted.unreadable)
+    if turns:
+        _suggest_seen(context, agent)
+    else:
+        _mention_nothing_new(context, agent, paths)
+
+
+def _find_unseen(context: Context, work: Work, agent: str | None) -> list[UnseenTurn]:
+    """List the unseen turns of ``agent``, or of all. Refuse a name that nobody has."""
     unseen = unseen_turns.find(context.hub, work.store, context.checkout.outer.common_dir)
     if agent:
         unseen = [found for found in unseen if is_called(agent, found.turn.agent)]
         if not unseen and not work_access.is_known(context, work, agent):
             raise turn_review.no_turns(agent)
-    changed = sorted({path for found in unseen for path in found.paths})
-    pathspecs = work_access.pathspecs(context, work, paths, among=changed) if changed else []
-    wanted, not_hidden = work_access.WantedFiles(context, work, pathspecs), turn_review.not_hidden()
-    show_task = guard_settings.read(context.checkout).policy.show_task
-    with closing(TurnReview(work.store, work.tree)) as review:
-        summaries = review.summaries(
-            [found.turn for found in unseen],
-            lambda root, path: wanted(root, path) and not_hidden(root, path),
-            agent or "",
-            counted=context.json,
-        )
-        shown = [(found, summary) for found, summary in zip(unseen, summaries, strict=True) if summary.parts]
-        if context.json:
-            documents = []
-            for found, summary in shown:
-                document = summary.document(show_prompt=show_task) | {"answer": found.answer if show_task else ""}
-                if not stat:
-                    document |= work_access.patch_document(diff_turn.text(work, review, summary, patches.TO_APPLY))
-                others = diff_turn.in_other_repositories(work, agent or found.turn.agent, found.turn.number, stat=stat)
-                documents.append(document | others.document())
-            output.structure({"turns": documents} | wanted.document())
-            return
-        options = pager.patch_options(work.tree.root, context.env, stat=stat)
-        sections = [
-            _heading(work, found, show_task=show_task, color="--color" in options)
-            + diff_turn.text(work, review, summary, options)
-            for found, summary in shown
-        ]
-        pager.show(b"\n".join(sections), work.tree.root, context.env)
-    for found, summary in shown:
-        diff_turn.mention_left_out(context, found.turn.agent, summary)
-        diff_turn.in_other_repositories(work, agent or found.turn.agent, found.turn.number, stat=stat).mention()
-    work_access.mention_unreadable(wanted.unreadable)
-    if not shown:
-        whose = f" by {texts.said(agent)}" if agent else ""
-        person = work_access.called(context, YOU)
-        output.message(
-            f"No finished turn{whose} has changes{' in those paths' * bool(paths)} that are new to {person}."
-        )
-    elif not work_access.acting_agent(context):
+    return unseen
+
+
+def _with_changes(
+    review: TurnReview,
+    unseen: Sequence[UnseenTurn],
+    wanted: work_access.WantedFiles,
+    agent: str | None,
+    *,
+    counted: bool,
+) -> list[_NewTurn]:
+    """Summarise the turns, and keep those that changed a wanted file."""
+    not_hidden = turn_review.not_hidden()
+
+    def is_shown(root: str, path: str) -> bool:
+        return wanted(root, path) and not_hidden(root, path)
+
+    summaries = review.summaries([found.turn for found in unseen], is_shown, agent or "", counted=counted)
+    pairs = zip(unseen, summaries, strict=True)
+    return [_NewTurn(found, summary, agent or found.turn.agent) for found, summary in pairs if summary.parts]
+
+
+def _document(work: Work, review: TurnReview, turn: _NewTurn, *, show_task: bool, stat: bool) -> dict[str, Any]:
+    document = turn.summary.document(show_prompt=show_task) | {"answer": turn.unseen.answer if show_task else ""}
+    if not stat:
+        document |= work_access.patch_document(diff_turn.text(work, review, turn.summary, patches.TO_APPLY))
+    others = diff_turn.in_other_repositories(work, turn.writer, turn.unseen.turn.number, stat=stat)
+    return document | others.document()
+
+
+def _suggest_seen(context: Context, agent: str | None) -> None:
+    if not work_access.acting_agent(context):
         output.message(f"To mark them as seen: synapse-git seen {texts.shell(agent) if agent else ''}".rstrip())
+
+
+def _mention_nothing_new(context: Context, agent: str | None, paths: Sequence[str]) -> None:
+    whose = f" by {texts.said(agent)}" if agent else ""
+    where = " in those paths" if paths else ""
+    person = work_access.called(context, YOU)
+    output.message(f"No finished turn{whose} has changes{where} that are new to {person}.")
 
 
 def _heading(work: Work, unseen: UnseenTurn, *, show_task: bool, color: bool) -> bytes:

@@ -5,35 +5,50 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from datetime import datetime, timedelta
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, sqlite_files, texts
-from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError, UsageError
+from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.cli.common import output, patterns
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, current_directory, history_at
-from synapse_git.cli.review import recover_rights
-from synapse_git.cli.review.recover_listing import document_of, list_lost, list_versions, versions_at, whence
+from synapse_git.cli.review import recover_report, recover_rights
+from synapse_git.cli.review.recover_listing import list_lost, list_versions, versions_at
 from synapse_git.history.recovery.loss_ids import LossId
-from synapse_git.history.recovery.moments import moment
-from synapse_git.history.recovery.recover import Archive, Failure, Outcome, Progress, Recovered, UndoneAgain, Way
+from synapse_git.history.recovery.recover import Archive, Outcome, Progress, Recovered, UndoneAgain, Way
 from synapse_git.history.storage import activity, legacy_versions, upkeep
-from synapse_git.history.storage.versions import Version
 
 _TIMES = (
     *("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"),
     *("%H:%M:%S.%f", "%Y-%m-%dT%H:%M:%S.%f"),
 )
-_SHOWN = 30
-_MAX_TYPED_PATHS = 10
 _PROGRESS_EVERY = 200
+
+
+class _Request(NamedTuple):
+    """The arguments of `recover`."""
+
+    paths: tuple[str, ...]
+    at: datetime | None
+    only_list: bool
+    undo: str | None
+    loss: LossId | None
+    force: bool
+    beside: bool
+    forget: bool
+
+    @property
+    def way(self) -> Way:
+        if self.force:
+            return Way.REPLACE
+        return Way.BESIDE if self.beside else Way.MERGE
 
 
 @command()
@@ -59,17 +74,7 @@ _PROGRESS_EVERY = 200
     "--beside", is_flag=True, help="Write the saved version to PATH.recovered-N, and leave the file as it is."
 )
 @click.option("--forget", is_flag=True, help="Erase all copies of PATH, for example of a secret.")
-def recover(
-    context: Context,
-    paths: tuple[str, ...],
-    at: datetime | None,
-    only_list: bool,
-    undo: str | None,
-    loss: LossId | None,
-    force: bool,
-    beside: bool,
-    forget: bool,
-) -> None:
+def recover(context: Context, **options: Any) -> None:
     """Restore lost uncommitted work.
 
     This covers work that was overwritten, deleted, reset or stashed. Without PATH, list the losses in all worktrees
@@ -79,43 +84,55 @@ def recover(
     Copies are kept for 14 days, even of ignored files such as .env. They are stored outside the repository, so they
     survive its deletion.
     """
-    if forget and (not paths or at or only_list or force or beside):
-        raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
-    if undo is not None and (not undo or not paths or at or only_list or forget):
-        raise UsageError("--undo takes paths, and only --force or --beside: synapse-git recover PATH --undo ID")
-    if loss and (not paths or at or only_list or forget or undo):
-        raise UsageError("--loss takes paths, and only --force or --beside: synapse-git recover PATH --loss ID")
-    if beside and (not paths or only_list or force):
-        raise UsageError("--beside takes paths, and neither --list nor --force: synapse-git recover PATH --beside")
-    if at and not paths:
-        raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
-    switches = {"--list": only_list, "--force": force, "--beside": beside, "--forget": forget}
-    for given in paths:
-        _refuse_pattern(context, given, [*_option_words(switches, at), *_choice_words(undo, loss)])
-    if forget:
-        _forget(context, paths)
-    elif not paths:
+    request = _Request(**options)
+    _check_options(request)
+    for given in request.paths:
+        _refuse_pattern(context, given, _option_words(request))
+    if request.forget:
+        _forget(context, request.paths)
+    elif not request.paths:
         list_lost(context)
-    elif only_list:
-        list_versions(context, paths)
+    elif request.only_list:
+        list_versions(context, request.paths)
     else:
-        way = Way.REPLACE if force else Way.BESIDE if beside else Way.MERGE
-        _bring_back(context, paths, _instant(at), undo or "", loss, way)
+        recover_report.show(context, _bring_back(context, request), _choice_words(request))
 
 
-def _option_words(switches: Mapping[str, bool], at: datetime | None) -> list[str]:
+def _check_options(request: _Request) -> None:
+    lacks_paths = not request.paths
+    if request.forget and any((lacks_paths, request.at, request.only_list, request.force, request.beside)):
+        raise UsageError("--forget takes paths, and no other option: synapse-git recover --forget PATH")
+    if request.undo and any((lacks_paths, request.at, request.only_list, request.forget)):
+        raise UsageError("--undo takes paths, and only --force or --beside: synapse-git recover PATH --undo ID")
+    if request.loss and any((lacks_paths, request.at, request.only_list, request.forget, request.undo)):
+        raise UsageError("--loss takes paths, and only --force or --beside: synapse-git recover PATH --loss ID")
+    if request.beside and any((lacks_paths, request.only_list, request.force)):
+        raise UsageError("--beside takes paths, and neither --list nor --force: synapse-git recover PATH --beside")
+    if request.at and lacks_paths:
+        raise UsageError("--at needs the file or directory to bring back: synapse-git recover PATH --at TIME")
+
+
+def _option_words(request: _Request) -> list[str]:
+    """List all typed options, for advice that has to repeat them."""
+    switches = {
+        "--list": request.only_list,
+        "--force": request.force,
+        "--beside": request.beside,
+        "--forget": request.forget,
+    }
     words = [name for name, is_given in switches.items() if is_given]
-    if at:
-        words += ["--at", at.isoformat().removeprefix("1900-01-01T")]  # the date of a time that was typed without one
-    return words
+    if request.at:
+        # A time that was typed without a date has this one.
+        words += ["--at", request.at.isoformat().removeprefix("1900-01-01T")]
+    return words + _choice_words(request)
 
 
-def _choice_words(undo: str | None, loss: LossId | None) -> list[str]:
+def _choice_words(request: _Request) -> list[str]:
     """The option that says what to reverse, for advice that has to repeat it."""
-    if undo:
-        return ["--undo", undo]
-    if loss:
-        return ["--loss", str(loss)]
+    if request.undo:
+        return ["--undo", request.undo]
+    if request.loss:
+        return ["--loss", str(request.loss)]
     return []
 
 
@@ -137,86 +154,64 @@ def _archive(opened: Opened) -> Archive:
     return opened.archive
 
 
-def _bring_back(context: Context, paths: Sequence[str], at: float, undo: str, loss: LossId | None, way: Way) -> None:
-    progress = partial(_show_progress, context)
-    outcomes, problems, places = list[Outcome](), list[str](), list[Opened]()
+def _bring_back(context: Context, request: _Request) -> recover_report.Restoration:
+    """Restore the paths of ``request``, and record that in their histories. A path that fails holds up no other."""
+    at = _instant(request.at)
+    changes_files = request.way is not Way.BESIDE
     with OpenHistories(context, partial(recover_rights.check_write, context)) as histories:
-        for given in paths:
-            try:
-                opened = histories.at(given)
-                _archive(opened)
-                places.append(opened)
-            except CheckoutError as error:
-                problems.append(str(error))
-        for group in _groups(places, by_worktree=bool(undo)):
-            place = group[0]
-            try:
-                if undo:
-                    outcomes.append(_reverse_undo(group, undo, progress, way))
-                elif not _came_with_database(place, outcomes):
-                    outcomes.append(_archive(place).bring_back(place.root, place.path, at, progress, way, loss))
-            except CheckoutError as error:
-                problems.append(str(error))
-        recovered = [one for outcome in outcomes for one in outcome.recovered]
-        if any(int(one.kept_at) == int(time.time()) for one in recovered):
-            time.sleep(1 - time.time() % 1)  # people name a copy by its second, so no other may share it
-        if recovered and way is not Way.BESIDE:
+        places, unopened = _open_places(histories, request.paths)
+        outcomes, refused = _restore_places(context, request, places, at)
+        recovered = [file for outcome in outcomes for file in outcome.recovered]
+        _wait_for_next_second(recovered)
+        if recovered and changes_files:
             histories.record_changes()
             _record_activity(context, places, recovered)
-        deleted = [(one, _still_deleted(one, recovered)) for one in places if not at and not undo]
-        left = _left_as_they_are(places, at, recovered) if at and way is not Way.BESIDE else []
-    hints = [_restore_hint(place, files) for place, files in deleted if files]
-    hints += _left_hint(left)
-    failed = [one for outcome in outcomes for one in outcome.failed]
-    problems += [f"{repo_paths.show(one.version.path)} was not restored: {one.why}" for one in failed]
-    if len(problems) > _SHOWN:
-        problems[_SHOWN:] = [f"and {len(problems) - _SHOWN} more were not restored"]
-    choice = _choice_words(undo, loss)
-    problems += _other_ways(context, failed, choice)
-    if not recovered:
-        raise CheckoutError("\n".join([*problems, *hints]))
-    document = {
-        "recovered": [*map(_document, recovered)],
-        "missing": [_failure_document(context, one, choice) for one in failed],
-        "deleted": repo_paths.paths_to_wire([path for _, files in deleted for path in files]),
-        "left": repo_paths.paths_to_wire(left),
-    }
+        deleted, left = [], []
+        if not at and not request.undo:
+            deleted = [(place, _still_deleted(place, recovered)) for place in places]
+        if at and changes_files:
+            left = _left_as_they_are(places, at, recovered)
+    failed = [failure for outcome in outcomes for failure in outcome.failed]
     earlier = sum(outcome.earlier for outcome in outcomes)
-    context.answer(document, "\n".join([*_recovered_lines(recovered, earlier), *hints]))
-    if problems:
-        output.message("\n".join(problems))
-        raise click.exceptions.Exit(EXIT_CHECKOUT)
+    return recover_report.Restoration(recovered, failed, unopened + refused, earlier, deleted, left)
 
 
-def _document(one: Recovered) -> dict[str, Any]:
-    return document_of(one.version) | {
-        "kept_at": one.kept_at,
-        "merged": one.is_merged,
-        "renamed_from": repo_paths.to_wire(one.renamed_from) if one.renamed_from else None,
-        "beside": repo_paths.to_wire(one.beside) if one.beside else None,
-    }
+def _open_places(histories: OpenHistories, paths: Sequence[str]) -> tuple[list[Opened], list[str]]:
+    """Open the history of each path. Return those that have one, and the errors of the others."""
+    places, problems = [], []
+    for given in paths:
+        try:
+            opened = histories.at(given)
+            _archive(opened)
+            places.append(opened)
+        except CheckoutError as error:
+            problems.append(str(error))
+    return places, problems
 
 
-def _failure_document(context: Context, one: Failure, choice: Sequence[str]) -> dict[str, Any]:
-    return document_of(one.version) | {"why": ". ".join([one.why, *_other_ways(context, [one], choice)])}
+def _restore_places(
+    context: Context, request: _Request, places: Sequence[Opened], at: float
+) -> tuple[list[Outcome], list[str]]:
+    """Write the saved versions. Return the outcomes, and the errors of the places that have none."""
+    progress = partial(_show_progress, context)
+    outcomes, problems = list[Outcome](), list[str]()
+    for group in _groups(places, by_worktree=bool(request.undo)):
+        place = group[0]
+        try:
+            if request.undo:
+                outcomes.append(_reverse_undo(group, request.undo, progress, request.way))
+            elif not _came_with_database(place, outcomes):
+                archive = _archive(place)
+                outcomes.append(archive.bring_back(place.root, place.path, at, progress, request.way, request.loss))
+        except CheckoutError as error:
+            problems.append(str(error))
+    return outcomes, problems
 
 
-def _other_ways(context: Context, failed: Sequence[Failure], choice: Sequence[str]) -> list[str]:
-    """Advice for files that cannot be merged. Replacing one may revert others' work, so no agent is told to."""
-    unmergeable = [failure.version for failure in failed if failure.is_unmergeable]
-    paths = [version.full for version in unmergeable]
-    if not paths:
-        return []
-    # Each file is named, however many there are: their directory may have other losses.
-    ways = []
-    # A deletion has no content to write beside the file.
-    if with_content := [version.full for version in unmergeable if version.copy.mode]:
-        command = " ".join(["synapse-git recover", *map(_typed, with_content), *map(texts.shell, choice)])
-        ways.append(f"To merge by hand, write the saved version beside the present one: {command} --beside")
-    if not agent_names.by_agent(context.env):
-        command = " ".join(["synapse-git recover", *map(_typed, paths), *map(texts.shell, choice)])
-        ways.append(f"To back up the present one and replace all of it: {command} --force")
-    return ways
+def _wait_for_next_second(recovered: Sequence[Recovered]) -> None:
+    """Wait if a backup was made in this second. People name a copy by its second, so no other may share it."""
+    if any(int(file.kept_at) == int(time.time()) for file in recovered):
+        time.sleep(1 - time.time() % 1)
 
 
 def _show_progress(context: Context, done: int, total: int) -> None:
@@ -245,7 +240,7 @@ def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: 
     try:
         return _archive(places[0]).reverse_undo(root, paths, undo, progress, way)
     except UndoneAgain as error:
-        first = f"synapse-git recover {_typed(root)} --undo {texts.shell(error.undo)}"
+        first = f"synapse-git recover {recover_report.typed_path(root)} --undo {texts.shell(error.undo)}"
         raise CheckoutError(
             f"{error}. To replace the files anyway, add --force.\n"
             f"The later undo may span more files, which come back with it. Reverse that one first: {first}"
@@ -266,90 +261,10 @@ def _left_as_they_are(places: Sequence[Opened], at: float, recovered: Sequence[R
     return sorted(changed - {file.version.path for file in recovered})
 
 
-def _left_hint(left: Sequence[str]) -> list[str]:
-    if not left:
-        return []
-    return [
-        f"Changed since, and not restored: {output.listed(left, most=_SHOWN)}",
-        "  at that time they were missing, or as committed. To find the turns to undo: synapse-git turns",
-    ]
-
-
 def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
     """Without the files whose deletion is what was just brought back."""
     meant = {path for one in recovered if one.root == place.root for path in (one.version.path, one.renamed_from)}
     return [path for path in _archive(place).deleted_as_committed(place.root, place.path) if path not in meant]
-
-
-def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[str]:
-    for one in recovered[:_SHOWN]:
-        version = one.version
-        if one.beside:
-            copy = f"{repo_paths.show(one.beside)} is {repo_paths.show(version.path)} as it was"
-            yield f"{copy} at {_saved_at(version)}{whence(one.root, version)}"
-            yield "  Git ignores it. Copy what you need, then delete it"
-            if one.has_earlier:
-                yield "  the file lost other work before. To write that version too, keep this copy and run this again"
-            continue
-        back = f"is back as it was at {_saved_at(version)}" if version.copy.mode else "is deleted again"
-        if one.is_merged:
-            back = "has its lost lines back, and keeps the later changes"
-        yield f"{repo_paths.show(version.path)} {back}{whence(one.root, version)}"
-        yield from _other_names(one)
-        if one.has_earlier:
-            yield "  the file lost other work before. To bring that back too, run this again"
-        for sidecar in one.sidecars:
-            if sidecar.copy.size:
-                yield f"  with {repo_paths.show(sidecar.path)}"
-        if version.copy.outdated:
-            yield "  it changed after that, but no later copy was kept"
-        if one.kept_at:
-            restore = f"synapse-git recover {_typed(version.full)} --at {moment(one.kept_at)}"
-            yield f"  the replaced version is saved: {restore}"
-    if len(recovered) > _SHOWN:
-        yield f"and {len(recovered) - _SHOWN} more files are back"
-    if earlier:
-        yield f"{earlier} more were lost there earlier. To list them: synapse-git recover"
-
-
-def _saved_at(version: Version) -> str:
-    return f"{moment(version.copy.at)}, when it was saved"
-
-
-def _other_names(one: Recovered) -> Iterator[str]:
-    if one.renamed_from:
-        yield f"  it was renamed from {repo_paths.show(one.renamed_from)}"
-    for path in one.similar:
-        if not os.path.lexists(one.version._replace(path=path).full):
-            continue
-        if one.version.base:
-            yield f"  {repo_paths.show(path)} is new and looks like it. If it was renamed, move the lines there"
-        else:
-            yield f"  {repo_paths.show(path)} looks like it, and may be its old name"
-
-
-def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:
-    """The command names only the missing files: restoring their directory would overwrite what was recovered."""
-    git = "git --literal-pathspecs" if any(set(path) & set("*?[\\:") for path in deleted) else "git"
-    if _typed(place.root) != ".":
-        git += f" -C {_typed(place.root)}"
-    restore = f"{git} restore --source=HEAD --staged --worktree"
-    if len(deleted) <= _MAX_TYPED_PATHS:
-        line = f"{restore} -- {' '.join(map(texts.shell, deleted))}"
-    else:
-        listing = f"{git} ls-files -z --deleted --with-tree=HEAD -- {texts.shell(place.path or '.')}"
-        line = f"{listing} | {restore} --pathspec-from-file=- --pathspec-file-nul"
-    if len(deleted) == 1:
-        return f"1 committed file is still deleted. Git has it: {line}"
-    return f"{len(deleted)} committed files are still deleted. Git has them: {line}"
-
-
-def _typed(full: str) -> str:
-    """As an argument in the user's shell, whose directory may be gone."""
-    try:
-        return texts.shell_path(os.path.relpath(full, os.path.realpath(os.getcwd())))
-    except FileNotFoundError:
-        return texts.shell_path(full)
 
 
 def _forget(context: Context, paths: Sequence[str]) -> None:

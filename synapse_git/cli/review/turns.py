@@ -57,6 +57,19 @@ class _TurnRow(NamedTuple):
         }
 
 
+class _Listing(NamedTuple):
+    """The turns that were asked for, oldest first. ``agent``, ``paths``: what they were chosen by.
+
+    ``earlier``: how many older ones were left out. ``all_agents``: those that a number without a name could mean.
+    """
+
+    rows: list[_TurnRow]
+    agent: str | None
+    paths: tuple[str, ...]
+    earlier: int
+    all_agents: list[str]
+
+
 @click.command(cls=work_access.WriterCommand)
 @click.argument("agent", required=False, type=text, shell_complete=work_access.complete_writers)
 @click.argument("paths", nargs=-1, metavar="[-- PATH[:LINES]...]", shell_complete=complete_files)
@@ -80,42 +93,52 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
         whose = Reader.of(context).whose(YOU)
         raise UsageError(f"only agents have turns. To see {whose} changes: synapse-git diff you")
     show_prompts = guard_settings.read(context.checkout).policy.show_task
-    with work_access.open_work(context, up_to_date=False) as work, closing(TurnReview(work.store, work.tree)) as review:
-        agent, paths = _operands(context, work, agent, paths)
-        if not (agent or paths or everything or work_access.acting_agent(context)):
-            session = work_access.meant_session(context)
-            if session and records.newest(work.store, session):
-                agent = session
-        if agent or paths:
-            recorded = records.of(work.store, agent) if agent else records.latest(work.store)[0]
-            if paths:
-                recorded = _at_places(context, work, recorded, paths)
-            listed = recorded if everything else recorded[-limit:]
-            more = len(recorded) - len(listed)
-        else:
-            listed, more = records.latest(work.store, None if everything else limit)
-        summaries = review.summaries(listed, writer=agent or "")
-        rows = _rows(work, summaries, agent)
-        agents = sorted({*records.by_agent(work.store), work_access.meant_session(context)} - {""})
+    with work_access.open_work(context, up_to_date=False) as work:
+        listing = _find(context, work, agent, paths, None if everything else limit)
     if context.json:
-        documents = [row.document(show_prompt=show_prompts) for row in rows]
-        output.structure({"turns": documents, "earlier": more})
-        return
-    if paths and not summaries:
-        output.result(f"No turn on record has changed {texts.few([*map(texts.said, paths)])}.")
-        return
-    if not summaries:
-        output.result(f"No turn{f' of {texts.said(agent)}' if agent else ''} is on record in this repository.")
-        return
-    if more:
-        output.message(f"To list the {more} earlier turn{'s' * (more != 1)} too, add --all.")
-    _print_table(rows, Reader.of(context), with_agent=not agent, with_prompt=show_prompts)
-    if not all(summary.is_complete for summary in summaries):
-        output.result("* The history may have dropped some of this turn's changes.")
-    if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
-        shown_agent = agent or last.agent
-        name = [] if agents == [shown_agent] else [shown_agent]
-        output.message(f"To see one: {CommandLine(['diff', *name, str(last.number)], (), context.directory_option)}")
+        documents = [row.document(show_prompt=show_prompts) for row in listing.rows]
+        output.structure({"turns": documents, "earlier": listing.earlier})
+    elif listing.rows:
+        _print_listing(context, listing, show_prompts=show_prompts)
+    elif listing.paths:
+        output.result(f"No turn on record has changed {texts.few([*map(texts.said, listing.paths)])}.")
+    elif listing.agent:
+        output.result(f"No turn of {texts.said(listing.agent)} is on record in this repository.")
+    else:
+        output.result("No turn is on record in this repository.")
+
+
+def _find(context: Context, work: Work, agent: str | None, paths: tuple[str, ...], limit: int | None) -> _Listing:
+    """Find the last ``limit`` turns that the operands mean; None stands for all. Raises: UsageError."""
+    with closing(TurnReview(work.store, work.tree)) as review:
+        agent, paths = _operands(context, work, agent, paths)
+        if not agent and not paths and limit is not None:
+            agent = _default_agent(context, work)
+        listed, earlier = _select(context, work, agent, paths, limit)
+        rows = _rows(work, review.summaries(listed, writer=agent or ""), agent)
+        all_agents = sorted({*records.by_agent(work.store), work_access.meant_session(context)} - {""})
+    return _Listing(rows, agent, paths, earlier, all_agents)
+
+
+def _default_agent(context: Context, work: Work) -> str | None:
+    """Return the session that a person means without naming one, if it has turns."""
+    if work_access.acting_agent(context):
+        return None
+    session = work_access.meant_session(context)
+    return session if session and records.newest(work.store, session) else None
+
+
+def _select(
+    context: Context, work: Work, agent: str | None, paths: Sequence[str], limit: int | None
+) -> tuple[list[Turn], int]:
+    """Return the turns to list, and the number of earlier ones."""
+    if not agent and not paths:
+        return records.latest(work.store, limit)
+    recorded = records.of(work.store, agent) if agent else records.latest(work.store)[0]
+    if paths:
+        recorded = _at_places(context, work, recorded, paths)
+    listed = recorded if limit is None else recorded[-limit:]
+    return listed, len(recorded) - len(listed)
 
 
 def _operands(
@@ -194,6 +217,19 @@ def _first_turns_of_later_sessions(store: Store, agents: Iterable[str]) -> set[t
             if earlier.session and turn.session != earlier.session:
                 firsts.add((agent, turn.number))
     return firsts
+
+
+def _print_listing(context: Context, listing: _Listing, *, show_prompts: bool) -> None:
+    summaries = [row.summary for row in listing.rows]
+    if earlier := listing.earlier:
+        output.message(f"To list the {earlier} earlier turn{'s' * (earlier != 1)} too, add --all.")
+    _print_table(listing.rows, Reader.of(context), with_agent=not listing.agent, with_prompt=show_prompts)
+    if not all(summary.is_complete for summary in summaries):
+        output.result("* The history may have dropped some of this turn's changes.")
+    if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
+        shown_agent = listing.agent or last.agent
+        name = [] if listing.all_agents == [shown_agent] else [shown_agent]
+        output.message(f"To see one: {CommandLine(['diff', *name, str(last.number)], (), context.directory_option)}")
 
 
 def _print_table(rows: Sequence[_TurnRow], reader: Reader, *, with_agent: bool, with_prompt: bool) -> None:
