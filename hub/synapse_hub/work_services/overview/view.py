@@ -5,13 +5,12 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from itertools import chain
 
 import msgspec
 
 from synapse_git.agents import agent_names
-from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.protocol.items import Item, ListedItem
@@ -21,14 +20,9 @@ from synapse_git.protocol.overview import Activity, Snapshot, Span, Unfinished
 from synapse_git.views import conflict_items, team_work
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import WorktreeRegistered
-from synapse_hub.service.changes import Changes
-from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.scratch_worktrees import is_scratch
+from synapse_hub.service.services import Services
 from synapse_hub.service.shown_paths import SHOWN_PATHS
-from synapse_hub.service.unfinished_tasks import UnfinishedTasks
-from synapse_hub.service.waiters import Waiters
-from synapse_hub.team.lease_cache import LeaseCache
-from synapse_hub.team.outline_board import OutlineBoard
 from synapse_hub.threads import in_own_thread
 from synapse_hub.work_services.overview import waits
 from synapse_hub.work_services.overview.attention import Attention
@@ -36,7 +30,6 @@ from synapse_hub.work_services.overview.day import MOST_SPANS, Day
 from synapse_hub.work_services.overview.details import DetailReader, Details, Location
 from synapse_hub.work_services.overview.places import Places, clock_ahead
 from synapse_hub.work_services.overview.spelling import ViewSpelling
-from synapse_hub.writer import Hub
 
 _DAY_S = 86_400.0
 # Some changes leave no event, so that one has to look. The pause after a look is so many times as long as that took:
@@ -53,33 +46,22 @@ _IDLE_S = 15.0
 class Overview:
     """Builds what the live view, the page and status lines show. Its times are Unix seconds by the wall clock."""
 
-    def __init__(
-        self,
-        hub: Hub,
-        leases: LeaseCache,
-        checkouts: CheckoutMemory,
-        changes: Changes,
-        journal_path: str,
-        outlines: OutlineBoard,
-        waiters: Waiters,
-        unfinished: UnfinishedTasks,
-        actors: Callable[[], KnownActors],
-    ) -> None:
-        self._unfinished = unfinished
-        self._waiters = waiters
-        self._outlines = outlines
-        self._hub = hub
-        self._leases = leases
-        self._checkouts = checkouts
-        self._changes = changes
-        self._journal_path = journal_path
+    def __init__(self, services: Services) -> None:
+        self._unfinished = services.unfinished
+        self._waiters = services.waiters
+        self._outlines = services.outlines
+        self._hub = services.hub
+        self._leases = services.leases
+        self._checkouts = services.checkouts
+        self._changes = services.changes
+        self._journal_path = services.journal_path
         self._day = Day(agent_names.person(os.environ))
-        self.attention = Attention(hub, checkouts, waiters, actors)
+        self.attention = Attention(services.hub, services.checkouts, services.waiters, services.actors)
         self._spelling = ViewSpelling()
         self._turn = asyncio.Lock()
         self._pause_until = 0.0
         self._latest = b""
-        self._reader = DetailReader(os.environ, actors)
+        self._reader = DetailReader(os.environ, services.actors)
         self._details = Details()
         self._reading: asyncio.Future[tuple[Details, float]] | None = None
         self._read_after = 0.0
