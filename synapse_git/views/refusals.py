@@ -7,9 +7,6 @@ from collections.abc import Iterable
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import NAMES_TREE
 
-DECLINED = "declined"
-"""The ``action`` of a refusal that is no more than a question which got no yes."""
-
 _SAME_CALL_S = 1.0
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts, unchecked_changes
+from synapse_git.base import constants, repo_paths, texts, unchecked_changes
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import HUB_AGENT, LANDING, LANDING_QUEUE
 from synapse_git.cli.common import output, path_display
@@ -121,7 +121,7 @@ def _guard_denied(event: Event) -> str:
         return f"{mover} moved {_changed(event)} to other commits{_owners(event)}"
     if event.get("warned"):
         return f"{_was(event)} warned about a push of {_changed(event)}{_owners(event)}"
-    if event.get("action") == refusals.DECLINED:
+    if event.get("action") == constants.DECLINED_ACTION:
         return f'{event["agent"]} asked {event["person"]}, and was declined: "{event["reason_text"]}"'
     if why := event.get("reason_text"):
         return f'{_was(event)} refused: "{why}"'

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from synapse_git.base import texts, unchecked_changes
-from synapse_git.base.constants import MAX_NOTE_BYTES
+from synapse_git.base.constants import DECLINED_ACTION, MAX_NOTE_BYTES
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import refusals
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.commands import RecordEvent, RecordOverride
 from synapse_hub.core.events import GuardDenied, GuardOverridden
-from synapse_hub.guard.claims.checks import Action, ProposedChange
+from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
@@ -33,13 +34,23 @@ class GuardLog:
         """For a refusal that no claim has caused. The check of the claims logs its own."""
         self._record(GuardDenied, agent, here, action.value, text)
 
+    @contextmanager
+    def refusals(self, agent: str, here: Checkout, action: Action) -> Iterator[None]:
+        """Log a `Denied` that leaves the block, unless it is logged already."""
+        try:
+            yield
+        except Denied as denied:
+            if not denied.is_logged:
+                self.refusal(agent, here, action, str(denied))
+            raise
+
     def approval(self, agent: str, here: Checkout | None, question: str, call_s: float = 0.0) -> None:
         """A call has run with the person's yes to ``question``. It began ``call_s`` seconds ago."""
         self._record(GuardOverridden, agent, here, "allowed", question.replace("\n", " "), _MAX_QUESTION, call_s=call_s)
 
     def declined(self, agent: str, here: Checkout | None, question: str) -> None:
         """The agent's program was to ask the person, and the call has not run."""
-        self._record(GuardDenied, agent, here, refusals.DECLINED, question)
+        self._record(GuardDenied, agent, here, DECLINED_ACTION, question)
 
     def override(self, change: ProposedChange, reason: str) -> None:
         """``change`` goes in despite a refusal. Raises: SynapseError, if that cannot be written."""

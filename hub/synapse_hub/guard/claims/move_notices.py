@@ -17,8 +17,8 @@ from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.head_moves import Move
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.verdict import Question
-from synapse_hub.guard.claims.checks import Action
 from synapse_hub.guard.claims.finished import Ending
+from synapse_hub.guard.claims.proposed_change import Action
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Committed
 from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.guard.sessions.registry import Sessions

@@ -1,1 +1,1 @@
-"""The hooks of Git, and what follows a commit."""
+"""The answers to Git's hooks, and a file for each check that they run."""

@@ -14,11 +14,11 @@ from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.checkouts import changed_paths, index_entries
 from synapse_hub.checkouts.changed_paths import Changed, Paths
 from synapse_hub.core.claim import comparable, tree_key
-from synapse_hub.guard.claims.checks import Action, ProposedChange
+from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.git import running_commit
-from synapse_hub.guard.git.change_checks import override_reason
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
@@ -35,15 +35,15 @@ class EarlierWorkCheck:
         # Several hooks of one Git process ask. Its override is logged once.
         self._overridden_pid = 0
 
-    def check(self, hook: HookCall, author: Author, here: Checkout) -> None:
-        """Raises: Denied, SynapseError."""
+    def check(self, hook: HookCall, author: Author, here: Checkout) -> list[str]:
+        """Refuse a commit that has such work. There are no remarks. Raises: Denied, SynapseError."""
         sessions = self._guard.sessions
         if not author.session or author.picks_writers or sessions.has_hooks(author.name):
-            return
+            return []
         earlier = earlier_work.of(sessions.env, author.session)
         if earlier is None or earlier.root != os.path.realpath(here.root):
-            return
-        env = {"GIT_INDEX_FILE": f"{here.git_dir}/index"} | hook.git_env()
+            return []
+        env = proposed_change.index_env(hook, here)
         staged = changed_paths.staged(env, operations.merged_heads(here.git_dir)).paths
         suspects = self._unclaimed(author.name, here, [path for path in staged if path in earlier.changes])
         head, entries = refs.head(here.git_dir), index_entries.read(here.root, suspects, env)
@@ -54,8 +54,8 @@ class EarlierWorkCheck:
                 if earlier.changes[path].is_in(objects, objects.entry(head, path), entries.get(path))
             ]
         if not swept:
-            return
-        if not (reason := override_reason(hook.env)):
+            return []
+        if not (reason := overrides.reason(hook.env)):
             own = [path for path in staged if path not in swept]
             refusal = _refusal(author.name, here, swept, own, running_commit.options(hook))
             self._log.refusal(author.name, here, Action.COMMIT, refusal.reason)
@@ -64,6 +64,7 @@ class EarlierWorkCheck:
             change = ProposedChange(author, here, guard_settings.of(here), Action.COMMIT, Changed(swept, swept), True)
             self._log.override(change, reason)
             self._overridden_pid = hook.pid
+        return []
 
     def _unclaimed(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
         """By a claim the agent says that the work in a file is its own, such as that of its last run."""

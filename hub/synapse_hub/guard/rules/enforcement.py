@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from functools import partial
 
 from synapse_git.agents.rights import Verdict
-from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.rules.model import shown_contents
 from synapse_hub.guard.rules.model.facts import Finding
 from synapse_hub.guard.rules.model.scene import Guard
@@ -30,10 +30,14 @@ def refuse_if_final(sessions: Sessions, agent: str, findings: Iterable[Finding],
         raise Denied(explanations.explain(decision, reader(sessions, agent)), is_logged=is_logged)
 
 
-def enforce(guard: Guard, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:
-    """Return if the running call of ``agent`` may go on. If it lacks an approval, leave the question for its repeat.
+def explain(sessions: Sessions, agent: str, findings: Iterable[Finding]) -> Explanation:
+    """Word a refusal that is decided already, and that no approval lifts."""
+    decision = decide(objections.collect(findings), can_confirm=ApprovalWithinCall(sessions.env, agent).can_confirm)
+    return explanations.explain(decision, reader(sessions, agent))
 
-    ``is_logged``: see `Denied`.
+
+def enforce(guard: Guard, agent: str, findings: Iterable[Finding]) -> None:
+    """Return if the running call of ``agent`` may go on. If it lacks an approval, leave the question for its repeat.
 
     Raises:
         Denied: it may not.
@@ -44,7 +48,7 @@ def enforce(guard: Guard, agent: str, findings: Iterable[Finding], *, is_logged:
     approval = ApprovalWithinCall(sessions.env, agent)
     decision, for_agent = decide(collected, can_confirm=approval.can_confirm), reader(sessions, agent)
     if decision.verdict is Verdict.FINAL:
-        raise Denied(explanations.explain(decision, for_agent), is_logged=is_logged)
+        raise Denied(explanations.explain(decision, for_agent))
     stakes = questions.of(decision, for_agent, partial(shown_contents.added_to, guard, agent))
     if all(map(approval.has_yes, stakes)):
         return

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from synapse_git.base import texts, unchecked_changes
+from synapse_git.base import constants, texts, unchecked_changes
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.repo_paths import WirePath
@@ -36,7 +36,7 @@ def news(event: Event, reader: Reader) -> News | None:
     match event:
         case GuardDenied(moved=False, action="push"):  # where the policy is to warn, it went on
             kind, text = "conflict", f"wanted to push {_what(event)}: {_holders(event, reader, 'is')} working on it"
-        case GuardDenied(action=refusals.DECLINED):
+        case GuardDenied(action=constants.DECLINED_ACTION):
             kind, text = "refused", f"asked you, and was declined: “{event.reason_text}”"
         case GuardDenied() if event.reason_text:
             kind, text = "refused", f"{was} refused: “{event.reason_text}”"

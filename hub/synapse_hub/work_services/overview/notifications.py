@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from synapse_git.agents import agent_names, pending_calls
-from synapse_git.base import layout, trusted_programs
+from synapse_git.base import constants, layout, trusted_programs
 from synapse_git.base.bounded import trim
 from synapse_git.base.constants import ALLOW_SECONDS, LANDING, NOTICE_COALESCE_SECONDS
 from synapse_git.base.errors import CheckoutError
@@ -20,7 +20,7 @@ from synapse_git.base.repo_paths import from_wire
 from synapse_git.protocol.items import Item, Kind
 from synapse_git.protocol.overview import News
 from synapse_git.repo import git, git_config, settings
-from synapse_git.views import marks, refusals, worktree_rows
+from synapse_git.views import marks, worktree_rows
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -57,7 +57,7 @@ class Notifications:
         """Refusals, and messages for the person."""
         for event in events:
             match event:
-                case GuardDenied(action=refusals.DECLINED):
+                case GuardDenied(action=constants.DECLINED_ACTION):
                     continue
                 case ClaimDenied() | GuardDenied() if agent_names.is_session(event.agent):
                     found = news(event, Reader(agent_names.person()))

@@ -1,0 +1,48 @@
+"""What the checks of an edit and of a commit both need around a `Trial` of the claims."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
+from synapse_hub.core.name_ownership import impostor
+from synapse_hub.core.refusals import Rejected
+from synapse_hub.guard.claims.problems import Problem
+from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.service.problems import problem_document
+from synapse_hub.service.services import Services
+
+
+def is_shared(namespace: str) -> bool:
+    """Can other machines have claims in this namespace?"""
+    return bool(namespace) and not namespace.startswith("local:")
+
+
+def is_impostor(services: Services, agent: str, session: str) -> bool:
+    """Is the name ``agent`` reserved for another session than this one?"""
+    return impostor(services.hub.state, agent, session, services.hub.now()) is not None
+
+
+def wait_for_news(services: Services, loop: EventLoop, namespace: str) -> None:
+    """Wait briefly for the team's claims, if the hub has just started or the namespace is changing its owner."""
+    if is_shared(namespace):
+        loop.wait(services.peer_feeds.wait_for_news(namespace))
+
+
+def problem_of(services: Services, rejected: Rejected) -> Problem:
+    """Turn the error with which a trial could not begin into a problem document."""
+    return problem_document(rejected.refusal, services.hub.state.seq, services.hub.now())
+
+
+def why_unchecked(services: Services, here: Checkout, paths: Sequence[str], why: str) -> str:
+    """Say of a change that it goes on without the owner's verdict, and who held a file when last heard."""
+    namespace = here.namespace()
+    text = f"was not checked against the claims of other machines: {texts.said(why, most=None)}."
+    cache = services.leases.of(services.team.resolve(namespace).owner)
+    for path in paths:
+        if held := cache.of_others(namespace, here.tree(), path, services.hub.now()):
+            shown = repo_paths.show(Spelling(here).of(path))
+            return f"{text} At the last contact, {texts.said(held[0].owner)} held {shown}."
+    return text

@@ -1,0 +1,131 @@
+"""Find whose lines an agent with tool hooks has staged, and object if it may not commit them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from synapse_git.agents import agent_names, rights
+from synapse_git.agents.rights import Verb, Verdict
+from synapse_git.base import repo_paths, texts
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.claims.proposed_change import ProposedChange
+from synapse_hub.guard.git import committed_corrections, refusal_context
+from synapse_hub.guard.git.inspection import Staged
+from synapse_hub.guard.rules.files import commit_lookups
+from synapse_hub.guard.rules.model.facts import Commit, Finding, StagedFile
+from synapse_hub.guard.rules.model.owners import PERSON
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.verdicts import objections
+from synapse_hub.guard.rules.wording import phrases
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.hook_call import HookCall
+
+_MAX_NAMED_FILES = 3
+
+
+class StagedLines:
+    """The owners of the lines in one commit. ``env`` leads Git to its index."""
+
+    def __init__(self, guard: Guard, change: ProposedChange, env: Mapping[str, str]) -> None:
+        self._guard = guard
+        self._change = change
+        self._env = env
+        self._scene = guard.scene(change.author, change.here)
+        self._scene.partners = _partners(guard, change.author, change.here)
+        self._work = commit_lookups.committed(self._scene, change.here, change.changed.paths, env)
+
+    def with_holds(self) -> tuple[Commit, set[str]]:
+        """Return the work to judge, and the files on which the claims of others' edits do not count.
+
+        Such a claim says no more than that its holder has work in the file. Unless the table makes that final, it is
+        judged as that work, so that an approval can lift it.
+        """
+        scene, here, claims = self._scene, self._change.here, self._guard.claims
+        giving_way = self._shared_with_holders()
+        if not claims.anybody_else(scene.author, here):
+            return self._work, giving_way
+        files = {file.path: file for file in self._work.files}
+        for path in self._change.changed.paths:
+            if here.spell(path) in giving_way:
+                continue
+            holders = frozenset(map(scene.holder, claims.holders_by_edits(scene.agent, here, path)))
+            if holders and rights.of(max(holders).relation, Verb.COMMIT_BY_NAME) is not Verdict.FINAL:
+                giving_way.add(here.spell(path))
+                file = files.get(path, StagedFile(path, frozenset()))
+                files[path] = file._replace(owners=file.owners | holders)
+        return replace(self._work, files=tuple(files.values())), giving_way
+
+    def _shared_with_holders(self) -> set[str]:
+        """Return the held files in which the author or its partners have lines to commit, as claims spell them."""
+        scene, here = self._scene, self._change.here
+        claims, recorder = self._guard.claims, self._guard.work.checkout(here).recorder
+        own, members = [], (scene.agent, *scene.partners)
+        for path in self._change.changed.paths:
+            state = recorder.store.file(recorder.id, path)
+            if state and any(any(map(writer.may_be, members)) for writer in state.ownership.owners):
+                own.append(path)
+        giving_way = claims.lines.giving_way(scene.agent, here, recorder, own, is_commit=True)
+        for path in own if scene.partners else ():
+            owners = [claim.owner for claim in claims.lines.claims_on(here, path)]
+            if owners and all(any(agent_names.related(owner, member) for member in members) for owner in owners):
+                giving_way.add(here.spell(path))
+        return giving_way
+
+    def expect_commit(self) -> None:
+        """Note whose work the commit has, for when it appears in the log."""
+        scene, here = self._scene, self._change.here
+        commit_lookups.note_rebase_step(scene, here, self._change.changed.paths)
+        corrections = committed_corrections.describe(scene, here, self._work, self._env)
+        is_mixed = bool(scene.partners) or _is_not_only_own(self._work, self._change.author)
+        scene.authorship.expect_commit(
+            here, has_persons_work=is_mixed, corrections=corrections, partners=scene.partners
+        )
+
+    def remarks(self) -> list[str]:
+        """Say whose work goes along with the agent's."""
+        files = self._work.files
+        remarks = []
+        if doubtful := [file.path for file in files if file.doubtful]:
+            remarks.append(f"This commit includes changes in {phrases.paths(doubtful)} that may be the user's edits.")
+        named = [file.path for file in files if file.named and PERSON in file.owners and not file.shared]
+        if named and not self._change.author.picks_writers:
+            remarks.append(f"This commit includes the user's edits in {phrases.paths(named)}.")
+        return [*remarks, *_on_left_overs(self._work)]
+
+
+def objection(hook: HookCall, change: ProposedChange, staged: Staged) -> Finding | None:
+    """Object to a commit that has others' work."""
+    return Finding("", refusal_context.describe(hook, change, staged, {})) if staged.kept_out else None
+
+
+def kept_out(work: Commit) -> list[str]:
+    """List the files with others' work that the author may not simply take."""
+    harms = objections.of_commit(work)
+    return list(dict.fromkeys(harm.item for harm in harms if not rights.allows(harm.holder.relation, harm.verb)))
+
+
+def _partners(guard: Guard, author: Author, here: Checkout) -> list[str]:
+    """Name the agents of a joint commit whose requests still stand, now that the project's hook has run."""
+    sessions = guard.sessions
+    requests = sessions.waiters.commits.partners(here.root, author.name) if author.picks_writers else []
+    return [request.agent for request in requests if not request.is_called_off(sessions.env)]
+
+
+def _is_not_only_own(work: Commit, author: Author) -> bool:
+    """Would dropping this commit later lose more than the agent's own work?"""
+    owners = {owner for file in work.files for owner in file.owners}
+    if any(file.doubtful for file in work.files) or any(owner.is_live or owner == PERSON for owner in owners):
+        return True
+    return not author.picks_writers and any(owner.relation in rights.INHERITED for owner in owners)
+
+
+def _on_left_overs(work: Commit) -> list[str]:
+    """Say whose files a sweep takes."""
+    swept = [file for file in work.files if not file.named and not file.shared]
+    owners = {file.path: owner.name for file in swept for owner in file.owners if owner.relation in rights.INHERITED}
+    if not owners:
+        return []
+    files = texts.few([*map(repo_paths.show, owners)], _MAX_NAMED_FILES)
+    names = " and ".join(sorted({*map(texts.said, owners.values())}))
+    return [f"this commit has the work that an earlier session, {names}, left in {files}"]

@@ -1,0 +1,148 @@
+"""Check a push for commits that it would drop, and for files that others have claimed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from synapse_git.agents.agent_names import session_of
+from synapse_git.base import hub_process, texts
+from synapse_git.repo import git, guard_settings, lfs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.checkouts.changed_paths import Changed
+from synapse_hub.guard.claims import overrides
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.commit_check import CommitCheck
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.git import running_command
+from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.rules import enforcement
+from synapse_hub.guard.rules.branches import forced_pushes, push_lookups, pushed_amends
+from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, Finding
+from synapse_hub.guard.rules.model.owners import PERSON
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.wording import git_changes
+from synapse_hub.guard.sessions import authors
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.shell.model.effects import ForcePushes
+from synapse_hub.guard.transport.hook_call import HookCall
+
+_UPLOADS_LFS_SINCE = "0.5.0"
+
+
+class PushCheck:
+    """Answers the hook ``pre-push``."""
+
+    def __init__(
+        self, guard: Guard, claims: CommitCheck, checks: ChangeChecks, after_commit: AfterCommit, guard_log: GuardLog
+    ) -> None:
+        self._guard = guard
+        self._claims = claims
+        self._checks = checks
+        self._after_commit = after_commit
+        self._log = guard_log
+
+    def check(self, call: HookCall) -> list[str]:
+        """Check a push for dropped commits, and for claimed files as ``synapse.guard.prePush`` says."""
+        here = self._guard.checkouts.of_git_hook(call)
+        _check_lfs_upload(call, here)
+        policy = guard_settings.of(here)
+        leaving, known = _pushed(call.lines)
+        if known and not overrides.reason(call.env):
+            self._check_forced(call, here)
+        self._note_pusher(call, here)
+        if policy.pre_push == "off" or not leaving or not (here.tree() or here.namespace()):
+            return []
+        remote = call.arguments[0] if call.arguments else ""
+        paths = changed_paths.pushed(call.git_env(), leaving, known, remote)
+        if not paths:
+            return []
+        author = authors.of_git_hook(call, here, self._guard.sessions.env)
+        paths = self._without_uncommitted_holds(author, here, paths, [*leaving, "--not", "--remotes", *known])
+        change = ProposedChange(author, here, policy, Action.PUSH, Changed(paths, paths))
+        if policy.pre_push != "refuse":
+            return self._warnings(change)
+        change = change._replace(overriding=bool(overrides.reason(call.env)))
+        with self._log.refusals(author.name, here, Action.PUSH):
+            return self._checks.enforce(call, self._checks.inspect(call, change))
+
+    def _warnings(self, change: ProposedChange) -> list[str]:
+        verdict, owner_down_warning = self._claims.judge(change._replace(only_warns=True))
+        if not verdict.problem:
+            return list(verdict.remarks)
+        if owner_down_warning:
+            return [owner_down_warning, *verdict.remarks]
+        brief = git_changes.brief(verdict.problem, change.here)
+        if not verdict.problem.get("conflicts"):
+            return [f"warning: {texts.said(brief, most=None)}", *verdict.remarks]
+        return [f"warning: this pushes what others are working on: {brief}", *verdict.remarks]
+
+    def _note_pusher(self, call: HookCall, here: Checkout) -> None:
+        author = authors.of_git_hook(call, here, self._guard.sessions.env)
+        if not self._guard.has_tool_hooks(author):
+            return
+        scene = self._guard.scene(author, here)
+        for _, new, ref, _ in (line.rsplit(" ", 3) for line in call.lines.splitlines()):
+            if ref.startswith("refs/heads/"):
+                pushed_amends.note_push(scene, here, new, ref.removeprefix("refs/heads/"))
+
+    def _without_uncommitted_holds(
+        self, author: Author, here: Checkout, paths: list[str], span: Sequence[str]
+    ) -> list[str]:
+        """Leave out the files that others hold only for their uncommitted lines, which a push does not take along.
+
+        A file stays if a holder has also changed it in the pushed commits, which ``span`` selects.
+        Such a commit may be half of its work.
+        """
+        if not self._guard.has_tool_hooks(author):
+            return paths
+        self._after_commit.look(here)  # the same command line may have made the commits
+        scene, harmless = self._guard.scene(author, here), set()
+        for path in paths:
+            if holders := self._guard.claims.holders_by_edits(author.name, here, path):
+                listing = ("rev-list", "--ignore-missing", "--no-merges", *span, "--", f":(literal){path}")
+                commits = git.output(here.root, *listing).split()
+                makers = {session_of(scene.maker(here, "commit", commit).name) for commit in commits}
+                if makers.isdisjoint(map(session_of, holders)):
+                    harmless.add(path)
+        return [path for path in paths if path not in harmless]
+
+    def _check_forced(self, call: HookCall, here: Checkout) -> None:
+        """Judge an agent's push by the remote's real branches, however it was typed. Raises: Denied."""
+        author = authors.of_git_hook(call, here, self._guard.sessions.env)
+        if not self._guard.has_tool_hooks(author):
+            return
+        self._after_commit.look(here)  # the same command line may have made the commits
+        scene = self._guard.scene(author, here)
+        remote = call.arguments[0]
+        facts: list[Fact] = []
+        for _, new, ref, old in (line.rsplit(" ", 3) for line in call.lines.splitlines()):
+            if not ref.startswith("refs/heads/") or not old.strip("0"):
+                continue
+            branch = ref.removeprefix("refs/heads/")
+            facts += push_lookups.under_way(here, running_command.step(call), remote, branch)
+            if git.commit_id(here.root, old):
+                facts += forced_pushes.overwritten(scene, here, remote, branch, old, new if new.strip("0") else "")
+            elif any(isinstance(effect, ForcePushes) for effect in running_command.step(call).effects):
+                # These commits were never fetched. Git itself rejects a push over them that is not forced.
+                facts.append(DroppedCommits(branch, frozenset({PERSON}), remote, tip=old))
+        with self._log.refusals(author.name, here, Action.PUSH):
+            enforcement.enforce(self._guard, author.name, [Finding("git push", fact) for fact in facts])
+
+
+def _check_lfs_upload(call: HookCall, here: Checkout) -> None:
+    """Stop a push through a hook that an upgrade has not replaced yet, if it would send pointers without content."""
+    if not hub_process.is_older(call.release, than=_UPLOADS_LFS_SINCE) or not lfs.has_content(here.common_dir):
+        return
+    if not lfs.uploads(f"{here.common_dir}/hooks.kept-by-synapse-git/pre-push"):
+        reason = "this push was stopped: the hook of an earlier release may not upload the content of Git LFS files."
+        way = "It is being updated, so push again. If this message comes back: synapse-git install"
+        raise Denied(Explanation(reason, (way,)))
+
+
+def _pushed(lines: str) -> tuple[Sequence[str], Sequence[str]]:
+    """Of ``LOCAL_REF LOCAL REMOTE_REF REMOTE`` lines: the commits that are sent, and those that are there already."""
+    fields = [line.rsplit(" ", 3) for line in lines.splitlines()]
+    return [local for _, local, _, _ in fields if local.strip("0")], [had for *_, had in fields if had.strip("0")]

@@ -1,0 +1,90 @@
+"""Check an update of refs, such as a fast-forward or a forced move of a branch."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.guard.claims import overrides
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.git import running_command
+from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.rules import enforcement
+from synapse_hub.guard.rules.branches import ref_lookups
+from synapse_hub.guard.rules.model.facts import Finding
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions import authors
+from synapse_hub.guard.shell.git.git_words import GitWords, invocation
+from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.guard.shell.model.effects import MovesBranch, MovesHead, Step
+from synapse_hub.guard.transport.hook_call import HookCall
+
+
+class RefCheck:
+    """Answers the hooks ``reference-transaction`` and ``update``."""
+
+    def __init__(self, guard: Guard, checks: ChangeChecks, after_commit: AfterCommit, guard_log: GuardLog) -> None:
+        self._guard = guard
+        self._checks = checks
+        self._after_commit = after_commit
+        self._log = guard_log
+
+    def check(self, call: HookCall) -> list[str]:
+        """Check a ref update, and return the remarks. Plumbing commands reach no other hook. Raises: Denied."""
+        here = self._guard.checkouts.of_git_hook(call)
+        lines = call.lines
+        if call.name == "update":
+            ref, old, new = call.arguments
+            lines = f"{old} {new} {ref}"
+        elif _renames_or_copies(running_command.step(call)):
+            return []  # Git has deleted the source or moved its reflog by now, and a refusal does not undo that
+        elif not overrides.reason(call.env):
+            self._check_branches(call, here)
+        told: list[str] = []
+        for update in changed_paths.moved_checkouts(here, lines):
+            there = here
+            if not os.path.samefile(update.git_dir, here.git_dir):
+                there = self._guard.checkouts.opened(checkout.beside(here, update.git_dir, call.git_env()))
+            author = authors.of_git_hook(call, here, self._guard.sessions.env)
+            if not there.tree() and not there.namespace():
+                continue
+            changed = changed_paths.brought_in(call.git_env(), here, update.ref, update.old, update.new)
+            if changed.paths:
+                change = ProposedChange(
+                    author, there, guard_settings.of(there), Action.REF, changed, bool(overrides.reason(call.env))
+                )
+                with self._log.refusals(author.name, there, Action.REF):
+                    told += self._checks.enforce(call, self._checks.inspect_move(call, change, update.new))
+        return told
+
+    def _check_branches(self, call: HookCall, here: Checkout) -> None:
+        """Judge an agent's deletion or forced move of a branch, however it was typed. Raises: Denied.
+
+        The update alone does not tell: packing refs and renaming a branch look like deletions too.
+        """
+        step = running_command.step(call)
+        if any(isinstance(effect, MovesHead) for effect in step.effects):
+            return  # `checkout -B` has written the files already. What it drops is reported after the call.
+        forced = [effect for effect in step.effects if isinstance(effect, MovesBranch)]
+        author = authors.of_git_hook(call, here, self._guard.sessions.env) if forced else None
+        if not author or not self._guard.has_tool_hooks(author):
+            return
+        self._after_commit.look(here)
+        scene = self._guard.scene(author, here)
+        scene.current = step
+        updated = {line.split(" ", 2)[-1] for line in call.lines.splitlines()}
+        moves = (one for one in forced if f"refs/heads/{one.branch}" in updated)
+        facts = [fact for one in moves for fact in ref_lookups.branch_moved(scene, here, one)]
+        with self._log.refusals(author.name, here, Action.REF):
+            enforcement.enforce(self._guard, author.name, [Finding(step.name, fact) for fact in facts])
+
+
+def _renames_or_copies(step: Step) -> bool:
+    if step.name != "git branch":
+        return False
+    words = GitWords(invocation(Command(list(step.words), step.directory)), ())
+    return words.has("m", "M", "move", "c", "C", "copy")

@@ -1,0 +1,46 @@
+"""Gather what the refusal of a change needs, to name a command that works. Only a refused change pays for that."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from synapse_git.repo import git
+from synapse_hub.checkouts import changed_paths
+from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.guard.claims.problems import Problem
+from synapse_hub.guard.claims.proposed_change import ProposedChange
+from synapse_hub.guard.git import running_commit
+from synapse_hub.guard.git.inspection import Staged
+from synapse_hub.guard.rules.model.facts import ChangeContext, GitChange, Place
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import git_operation
+
+
+def describe(hook: HookCall, change: ProposedChange, staged: Staged, problem: Problem) -> GitChange:
+    """Describe a change that meets the claims in ``problem``, or others' lines, or both."""
+    here, env, paths = change.here, hook.git_env(), change.changed.paths
+    root, options = staged.root, staged.options
+    if options is None:
+        options = running_commit.options(hook)
+        if running_commit.may_be_typed_elsewhere(hook):
+            root = root or here.root
+    context = ChangeContext(
+        git_operation.under_way(here.git_dir, hook.name, hook.pid),
+        paths,
+        in_tree(paths, here),
+        staged.index_file,
+        unborn=bool(staged.index_file) and git.ask(["rev-parse", "--quiet", "--verify", "HEAD"], env)[0] != 0,
+        root=root,
+        options=options,
+        by_hook=running_commit.staged_by_hook(hook, paths),
+        here=here,
+        by_agent=not change.author.person,
+        giving_way=staged.giving_way,
+        new=set(git.output(here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
+        unstaged=set(git.output(here.root, "ls-files", "-z", "--modified").split("\0")),
+        conflicted=changed_paths.conflicted(here.root) if staged.work.files else (),
+        brought=changed_paths.merged_in(env, git_operation.taken_over(here.git_dir)[0]),
+        is_foreseen=staged.options is not None,
+    )
+    place = Place(here.root, is_current=not root, agent=change.author.name)
+    return GitChange(context, replace(staged.work, place=place, options=options), problem)

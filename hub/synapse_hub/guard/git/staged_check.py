@@ -1,0 +1,54 @@
+"""Check what a commit has staged, unless the person commits while nobody else holds anything."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from synapse_git.repo import guard_settings, operations
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.git import reset_check
+from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.hook_call import HookCall
+
+
+class StagedCheck:
+    """``on_agents_commit`` is called with the agent's name and the PID of its Git."""
+
+    def __init__(
+        self,
+        guard: Guard,
+        checks: ChangeChecks,
+        after_commit: AfterCommit,
+        guard_log: GuardLog,
+        on_agents_commit: Callable[[str, int], None],
+    ) -> None:
+        self._guard = guard
+        self._checks = checks
+        self._after_commit = after_commit
+        self._log = guard_log
+        self._on_agents_commit = on_agents_commit
+
+    def check(self, call: HookCall, author: Author, here: Checkout) -> list[str]:
+        """Check the commit, and return the remarks for its author. Raises: Denied, SynapseError."""
+        root = call.directory if call.env.get("GIT_PREFIX") else ""
+        reverted, warnings = reset_check.find(self._checks.resets, call, author, here)
+        policy = guard_settings.of(here)
+        warnings += policy.warnings
+        if unjoined := guard_settings.unjoined_team(here, policy):
+            warnings.append(f"warning: {unjoined}")
+        if policy.unclaimed == "allow" and author.person and not self._guard.claims.anybody_else(author, here):
+            self._after_commit.expect(here, author)
+            return warnings
+        if self._guard.has_tool_hooks(author):
+            self._on_agents_commit(author.name, call.pid)
+        action = Action.MERGE if operations.merged_heads(here.git_dir) else Action.COMMIT
+        with self._log.refusals(author.name, here, action):
+            inspection = self._checks.inspect_commit(call, author, here, root, reverted=reverted)
+            told = self._checks.enforce(call, inspection)
+        self._after_commit.expect(here, author, inspection.change.changed.shared)
+        return told + warnings

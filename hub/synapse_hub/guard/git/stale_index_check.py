@@ -1,0 +1,36 @@
+"""Refuse anybody's commit that reverts another only because the index is stale."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.checkouts import stale_index
+from synapse_hub.guard.claims import overrides, proposed_change
+from synapse_hub.guard.git import running_commit
+from synapse_hub.guard.rules import enforcement
+from synapse_hub.guard.rules.model.facts import Finding, Place, StaleIndex
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.guard.work import git_operation
+
+
+def check(guard: Guard, hook: HookCall, author: Author, here: Checkout) -> list[str]:
+    """Compare the index with the commits that were made without it. There are no remarks. Raises: Denied."""
+    env = proposed_change.index_env(hook, here)
+    folder, name = os.path.split(env["GIT_INDEX_FILE"])
+    if name.startswith("next-index-"):  # `git commit FILE` starts from HEAD, and leaves the index as stale as it is
+        stale_index.remember(here.git_dir)
+        return []
+    if name not in ("index", "index.lock") or os.path.realpath(folder) != os.path.realpath(here.git_dir):
+        stale_index.note_private_commit(here.git_dir)
+        return []
+    stale = stale_index.reverted(here.root, here.git_dir, env)
+    if not stale or overrides.reason(hook.env):
+        return []
+    if git_operation.under_way(here.git_dir, "", hook.pid).name != "revert":
+        place = Place(here.root, is_current=not running_commit.may_be_typed_elsewhere(hook))
+        fact = StaleIndex(place, tuple(stale.behind), tuple(stale.staged))
+        enforcement.enforce(guard, author.name, [Finding("this commit", fact)])
+    return []
