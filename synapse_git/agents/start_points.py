@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from synapse_git.base import digests
-from synapse_git.repo import git, refs
+from synapse_git.repo import commit_lists, ref_lists, refs
 from synapse_git.repo.checkout import Checkout
 
 # These add or delete a ref while HEAD stays. Listing the refs takes a process, which other calls are spared.
@@ -42,8 +42,7 @@ class StartPoint(NamedTuple):
             return True
         if not self.branch or not self.tip:
             return False
-        listing = ("rev-list", "--max-count=1", "--ignore-missing", self.tip, "--not", f"refs/heads/{self.branch}")
-        return bool(git.output(self.common_dir, *listing, "--"))
+        return not commit_lists.is_empty(self.common_dir, self.tip, f"^refs/heads/{self.branch}", missing="skip")
 
 
 def of(here: Checkout, commands: Iterable[str]) -> StartPoint:
@@ -56,6 +55,6 @@ def _read(common_dir: str, git_dir: str, *, lists_refs: bool) -> StartPoint:
     newest_stash = next(iter(refs.stash(common_dir)), "")
     ref_names = ""
     if lists_refs:
-        names = git.output(common_dir, "for-each-ref", "--format=%(refname)", "refs/heads", "refs/tags")
+        names = "\n".join(ref_lists.tips(common_dir, "refs/heads", "refs/tags"))
         ref_names = digests.of("sha256", os.fsencode(names)).hex()
     return StartPoint(common_dir, refs.branch(git_dir), refs.head(git_dir), newest_stash, git_dir, ref_names)

@@ -9,7 +9,6 @@ from typing import Any
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.client import hub_client
-from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 
 _SHOWN_BRANCHES = 3
@@ -46,8 +45,10 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
     branches = reply.document["branches"]
     if not branches:
         return []
-    listed = git.output(here.root, "rev-list", f"--max-count={_RECENT_COMMITS}", "--ignore-missing", "HEAD", "--")
-    own_commits, scope = set(listed.split()), set(claimed)
+    from synapse_git.repo import commit_lists  # `claim` starts sooner without it
+
+    own_commits = set(commit_lists.ids(here.root, "HEAD", limit=_RECENT_COMMITS, missing="skip"))
+    scope = set(claimed)
     newer = []
     for branch in branches:
         paths = _unmerged_paths(branch, own_commits)

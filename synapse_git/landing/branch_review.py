@@ -20,7 +20,7 @@ from synapse_git.landing import selection
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
-from synapse_git.repo import bases, checkout, git, refs
+from synapse_git.repo import ancestry, bases, checkout, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
@@ -82,10 +82,10 @@ def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Compar
     main = branches.of_ref(line.local or line.published, known)
     # A branch on top of the remote's base has commits that the local one lacks, and that are not its own.
     mains = [ref.commit for ref in reversed(line.refs)]
-    base = git.output(here.common_dir, "merge-base", branch.commit, *mains, ok=(0, 1)) if branch.commit else ""
+    base = ancestry.merge_base(here.common_dir, branch.commit, *mains) if branch.commit else ""
     for commit in mains if base else ():
         part = merged_branches.merged_part(here.common_dir, branch.commit, commit)
-        if part.is_rewritten and not branches.count(here, f"{part.last}..{base}"):
+        if part.is_rewritten and ancestry.contains(here.common_dir, part.last, base, if_missing=True):
             base = part.last
     return Comparison(branch._replace(name="") if branch.is_detached else branch, main, base)
 

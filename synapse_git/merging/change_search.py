@@ -13,8 +13,9 @@ from functools import cache, cached_property, lru_cache, partial
 from typing import TYPE_CHECKING
 
 from synapse_git.merging import main_log, trial_merge
-from synapse_git.merging.main_log import FileChange, MainLog
+from synapse_git.merging.main_log import MainLog
 from synapse_git.repo import git
+from synapse_git.repo.commit_logs import CommitDiff, FileChange
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 if TYPE_CHECKING:
@@ -115,7 +116,7 @@ class ChangeSearch:
     def _merger(self) -> trial_merge.Merger:
         return self._cleanup.enter_context(trial_merge.opened(self._common_dir, self._common_dir, {}))
 
-    def _may_have(self, commit: main_log.Commit, old: str, new: str, change: FileChange) -> bool:
+    def _may_have(self, commit: CommitDiff, old: str, new: str, change: FileChange) -> bool:
         """False if the commit's version of one file rules the change out. True proves nothing."""
         before, after = self._entry(old, change.old_path), self._entry(new, change.new_path)
         if self._entry(commit.id, change.old_path) == before:

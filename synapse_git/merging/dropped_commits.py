@@ -10,24 +10,17 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple, TypeAlias
 
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, uncommitted
+from synapse_git.repo import ancestry, commit_lists, commit_logs, git, ref_lists, uncommitted
+from synapse_git.repo.commit_lists import Commit
+from synapse_git.repo.commit_logs import PATCH
 
 # A stash entry holds its parent too, but only until it is popped.
 ALL_REFS = ("--exclude=refs/stash", "--all")
 
 _MAX_COMMITS = 1000
-_PATCH = ("--patch", "--unified=0", "--no-prefix", "--no-renames", "--full-index", "--no-color")
 
 # The lines that a patch adds and removes, each with its sign, by the file's path as Git quotes it.
 _Changes: TypeAlias = dict[str, set[str]]
-
-
-class Commit(NamedTuple):
-    """``authored``: the author's address and date, which a rebase keeps."""
-
-    id: str
-    authored: str
-    subject: str
 
 
 class Remains(NamedTuple):
@@ -45,11 +38,11 @@ class Remains(NamedTuple):
     abandoned: Collection[str] = ()
 
 
-def listed(root: str, *revisions: str) -> list[Commit]:
-    """The commits that these arguments of ``git rev-list`` select, newest first."""
-    options = (f"--max-count={_MAX_COMMITS}", "--topo-order", "--no-commit-header", "--format=%H%x00%ae %at%x00%s")
-    rows = git.output(root, "rev-list", "--ignore-missing", *options, *revisions, "--").split("\n")
-    return [Commit(*row.split("\0", 2)) for row in rows if row]
+def listed(root: str, *revisions: str, ancestors: bool = True) -> list[Commit]:
+    """List the selected commits, newest first. A revision that is missing is left out."""
+    return commit_lists.describe(
+        root, *revisions, ancestors=ancestors, order="topological", limit=_MAX_COMMITS, missing="skip"
+    )
 
 
 def unpushed(root: str, branch: str, tip: str, holders: Sequence[str] = ALL_REFS) -> list[Commit]:
@@ -60,10 +53,10 @@ def unpushed(root: str, branch: str, tip: str, holders: Sequence[str] = ALL_REFS
     commits = listed(root, tip, "--not", *holders)
     if not commits:
         return []
-    upstream = git.output(root, "for-each-ref", "--count=1", "--format=%(upstream)", f"refs/heads/{branch}")
+    upstream = ref_lists.upstream(root, branch)
     if not upstream.startswith("refs/remotes/"):
         return commits
-    fork_point = git.output(root, "merge-base", "--fork-point", upstream, tip, ok=(0, 1, 128))
+    fork_point = ancestry.fork_point(root, upstream, tip, missing="empty")
     return listed(root, tip, "--not", fork_point, *holders) if fork_point else commits
 
 
@@ -99,7 +92,7 @@ def carried_by(root: str, commits: Sequence[Commit], copy: str) -> list[str]:
     """Those of ``commits`` of whose changes the commit ``copy`` makes at least half."""
     if not commits:
         return []
-    changes = _changes_by_commit(root, [*commits, Commit(copy, "", "")])
+    changes = _changes_by_commit(root, commits, copy)
     carried = []
     for commit in commits:
         total = shared = 0
@@ -117,13 +110,13 @@ class _Search:
 
     def __init__(self, root: str, tip: str, pathspecs: Sequence[str], target: str, remains: Remains) -> None:
         def missing_in(commit: str) -> _Changes:
-            return _parsed(git.output(root, "diff-tree", "-r", *_PATCH, commit, tip, "--", *pathspecs))
+            return _parsed(git.output(root, "diff-tree", "-r", *PATCH, commit, tip, "--", *pathspecs))
 
         self._taken = missing_in(target) if target else None
         self._missing = [missing_in(commit) for commit in {*remains.tips, *remains.stashes} - {target}]
         self._untracked: set[str] = set()
         if remains.in_files:
-            self._missing.append(_parsed(git.output(root, "diff-index", "-R", *_PATCH, tip, "--", *pathspecs)))
+            self._missing.append(_parsed(git.output(root, "diff-index", "-R", *PATCH, tip, "--", *pathspecs)))
             self._untracked.update(git.output(root, "ls-files", "--others", "--", *pathspecs).split("\n"))
         for stash in remains.stashes:
             if untracked := git.commit_id(root, f"{stash}^3"):
@@ -164,24 +157,16 @@ def _additions(lines: set[str]) -> set[str]:
 
 def _paths(root: str, commits: Sequence[Commit]) -> list[str]:
     """The pathspecs of the files that ``commits`` change."""
-    names = _show(root, commits, "--format=", "--name-only", "--no-renames", "-z").split("\0")
-    return uncommitted.specs(set(names) - {""})
+    names = commit_logs.paths(root, *(commit.id for commit in commits), with_merges=True, ancestors=False)
+    return uncommitted.specs(set(names))
 
 
-def _changes_by_commit(root: str, commits: Sequence[Commit]) -> dict[str, _Changes]:
+def _changes_by_commit(root: str, commits: Sequence[Commit], *more_ids: str) -> dict[str, _Changes]:
     """A merge has only the lines that it adds to both sides."""
     if not commits:
         return {}
-    found = {}
-    for shown in ("\n" + _show(root, commits, "--format=%x00%H", *_PATCH)).split("\n\0")[1:]:
-        commit, _, patch = shown.partition("\n")
-        found[commit] = _parsed(patch)
-    return found
-
-
-def _show(root: str, commits: Sequence[Commit], *options: str) -> str:
-    plain = ("--root", "--cc", "--no-show-signature", "--no-textconv", "--no-ext-diff", "--diff-algorithm=myers")
-    return git.output(root, "log", "--no-walk", *plain, *options, *(commit.id for commit in commits), "--")
+    patches = commit_logs.patches(root, [*(commit.id for commit in commits), *more_ids])
+    return {commit: _parsed(patch) for commit, patch in patches.items()}
 
 
 def _parsed(patch: str) -> _Changes:

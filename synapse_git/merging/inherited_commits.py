@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.merging import merged_branches
-from synapse_git.repo import bases, branch_starts, git, reflogs
+from synapse_git.repo import bases, branch_starts, commit_lists, reflogs
 from synapse_git.repo.branch_refs import FETCHED, Ref
 from synapse_git.repo.branch_starts import BranchStarts
 from synapse_git.repo.mainlines import Mainline, Mainlines
@@ -129,7 +129,7 @@ class _Search:
         self._ids = {commit.id for commit in commits}
         # A rebase has given these other ids.
         replaced = starts.made - self._ids
-        originals = _listed(common_dir, "--no-walk", *replaced) if replaced else []
+        originals = _listed(common_dir, *replaced, ancestors=False) if replaced else []
         made = {commit.identity for commit in originals}
         self._open = []
         for commit in commits:
@@ -195,8 +195,7 @@ class _Search:
 
     def _missing_from(self, other: str, tip: str) -> set[str]:
         """The ids of the commits of ``tip`` whose patch ``other`` lacks."""
-        sides = ("--cherry-pick", "--left-only", f"{tip}...{other}")
-        return set(git.output(self._common_dir, "rev-list", *sides, "--").split())
+        return set(commit_lists.ids(self._common_dir, *commit_lists.not_copied(tip, other)))
 
     def _held_by(self, tip: str) -> set[str]:
         return self._ours(self._unmerged(tip))
@@ -228,13 +227,8 @@ def _oldest(commits: Sequence[UnmergedCommit]) -> list[str]:
     return [commit.id for commit in commits if ids.isdisjoint(commit.parents)]
 
 
-def _listed(common_dir: str, *revisions: str) -> list[UnmergedCommit]:
-    options = ("--reverse", "--topo-order", "--ignore-missing", "--no-commit-header")
-    form = "--format=%H %P%x00%ae %at%x00%s"
-    commits = []
-    for row in git.output(common_dir, "rev-list", *options, form, *revisions, "--").split("\n"):
-        if row:
-            ids, authored, subject = row.split("\0", 2)
-            commit, *parents = ids.split()
-            commits.append(UnmergedCommit(commit, tuple(parents), authored, subject))
-    return commits
+def _listed(common_dir: str, *revisions: str, ancestors: bool = True) -> list[UnmergedCommit]:
+    commits = commit_lists.describe(
+        common_dir, *revisions, ancestors=ancestors, order="topological", oldest_first=True, missing="skip"
+    )
+    return [UnmergedCommit(commit.id, commit.parents, commit.authored, commit.subject) for commit in commits]

@@ -3,32 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
 from contextlib import suppress
-from typing import NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import git, uncommitted
-
-_OPTIONS = ("-r", "-z", "--raw", "--no-abbrev", "--ignore-submodules=none")
-# Whatever the user's configuration says.
-_PLAIN_LOG = ("-c", "log.follow=false", "log", "--no-show-signature", "--no-color", "--no-notes", "--format=%H %P")
-
-
-class FileChange(NamedTuple):
-    """One file of a diff. The paths differ for a rename. ``letter``: Git's, such as ``D`` for a deletion."""
-
-    old_path: str
-    new_path: str
-    letter: str
-
-
-class Commit(NamedTuple):
-    """``changes``: against ``parent``, which is the first one."""
-
-    id: str
-    parent: str
-    changes: list[FileChange]
+from synapse_git.repo import commit_lists, commit_logs, git, uncommitted
+from synapse_git.repo.commit_logs import CommitDiff, FileChange
 
 
 class MainLog:
@@ -42,7 +21,7 @@ class MainLog:
         self._renamed_to = defaultdict[str, list[str]](list)
         self._positions = defaultdict[str, set[int]](set)
         paths = set[str]()
-        for commit in _log(common_dir, ["--ancestry-path", "--diff-merges=separate", f"{base}..{tip}"], ()):
+        for commit in commit_logs.diffs(git.offline(common_dir), f"{base}..{tip}", ancestry_path=True):
             paths.update(change.new_path for change in commit.changes)
         self.commits = self._following_renames(f"{base}..{main}", paths) if paths else []
         for position, commit in enumerate(self.commits):
@@ -60,11 +39,17 @@ class MainLog:
         """The commits that touch that file."""
         return set[int]().union(*(self._positions[name] for name in self.names(change)))
 
-    def _following_renames(self, span: str, paths: set[str]) -> list[Commit]:
+    def _following_renames(self, span: str, paths: set[str]) -> list[CommitDiff]:
         searched = set[tuple[str, str]]()
         while True:
             known = len(paths)
-            commits = _log(self._common_dir, ["--first-parent", "--diff-merges=first-parent", span], paths)
+            commits = commit_logs.diffs(
+                git.offline(self._common_dir),
+                span,
+                first_parent=True,
+                oldest_first=True,
+                pathspecs=uncommitted.specs(paths),
+            )
             for commit in commits:
                 deleted = {(commit.id, change.old_path) for change in commit.changes if change.letter == "D"}
                 if not deleted <= searched:
@@ -75,10 +60,10 @@ class MainLog:
         if not commits:
             return []
         # If a merge brought the base in, main's earlier commits lack it, and would seem to have its lines removed.
-        after_base = set(git.output(self._common_dir, "rev-list", "--ancestry-path", span, "--").split())
+        after_base = set(commit_lists.ids(self._common_dir, span, ancestry_path=True))
         return [commit for commit in commits if commit.id in after_base]
 
-    def _add_renames(self, commit: Commit, paths: set[str]) -> None:
+    def _add_renames(self, commit: CommitDiff, paths: set[str]) -> None:
         for change in diff(self._common_dir, commit.parent, commit.id):
             if change.letter == "R" and change.old_path in paths:
                 self._renamed_to[change.old_path].append(change.new_path)
@@ -93,29 +78,6 @@ def diff(common_dir: str, old: str, new: str) -> list[FileChange]:
 
 
 def _diff(common_dir: str, *arguments: str) -> list[FileChange]:
-    fields = _fields(common_dir, "diff-tree", *_OPTIONS, *arguments, "--")
-    return [_change(facts, fields) for facts in fields]
-
-
-def _log(common_dir: str, revisions: list[str], paths: Collection[str]) -> list[Commit]:
-    options = (*_PLAIN_LOG, *_OPTIONS, "--no-renames", "--reverse")
-    fields = _fields(common_dir, *options, *revisions, "--", *uncommitted.specs(paths))
-    commits: list[Commit] = []
-    for field in fields:
-        if field.lstrip().startswith(":"):
-            commits[-1].changes.append(_change(field, fields))
-        else:
-            commit, *parents = field.split()
-            commits.append(Commit(commit, parents[0] if parents else "", []))
-    return commits
-
-
-def _fields(common_dir: str, *arguments: str) -> Iterator[str]:
-    return map(repo_paths.from_bytes, uncommitted.ask(common_dir, arguments).split(b"\0")[:-1])
-
-
-def _change(facts: str, fields: Iterator[str]) -> FileChange:
-    """Parse one entry of Git's raw diff format. Its paths are the next ``fields``."""
-    letter = facts.split()[-1][0]
-    old_path = next(fields)
-    return FileChange(old_path, next(fields) if letter == "R" else old_path, letter)
+    printed = uncommitted.ask(common_dir, ["diff-tree", *commit_logs.RAW_DIFF, *arguments, "--"])
+    fields = map(repo_paths.from_bytes, printed.split(b"\0")[:-1])
+    return [FileChange.parse(facts, fields) for facts in fields]

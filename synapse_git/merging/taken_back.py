@@ -10,8 +10,9 @@ from typing import NamedTuple
 
 from synapse_git.merging import hunks
 from synapse_git.merging.hunks import Hunk
-from synapse_git.merging.main_log import FileChange, MainLog
+from synapse_git.merging.main_log import MainLog
 from synapse_git.repo import git
+from synapse_git.repo.commit_logs import FileChange
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 # Larger files are compared only by their ids.

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-LISTING = ("rev-list", "--parents", "--topo-order", "--reverse")
+from synapse_git.repo import commit_lists
+
+LISTING = commit_lists.PARENTS_FIRST
 """The command whose output `parse` takes. Give it the tips, and the base with a ``^``."""
 
 

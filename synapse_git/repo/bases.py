@@ -13,7 +13,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import fork_points, git, mainlines
+from synapse_git.repo import commit_lists, fork_points, mainlines
 from synapse_git.repo.branch_origins import BranchOrigins
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.fork_points import ForkPoint
@@ -132,7 +132,7 @@ class Bases:
         if created_at == fork or line.name not in DEPLOY_NAMES:
             return created_at == fork
         walk = [below, f"^{fork}"] if fork else [below]
-        return created_at in git.output(self.mainlines.common_dir, "rev-list", "--first-parent", *walk, "--").split()
+        return created_at in commit_lists.ids(self.mainlines.common_dir, *walk, first_parent=True)
 
     def _upstream(self, ref: str) -> Mainline | None:
         known = self.mainlines.refs.get(ref)

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from synapse_git.repo import checkout, git, reflogs
+from synapse_git.repo import checkout, git, ref_lists, reflogs
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.reflogs import RefMove
@@ -178,9 +178,7 @@ class BranchStarts:
         return any(move.message == _PUSHED and move.commit in self.made for move in log)
 
     def _search(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
-        filters = [f"--contains={commit}" for commit in oldest]
-        listing = ("for-each-ref", "--format=%(refname)", *filters, LOCAL, FETCHED)
-        holders = set(git.output(self._common_dir, *listing).split("\n"))
+        holders = set(ref_lists.tips(self._common_dir, LOCAL, FETCHED, containing=oldest))
         holders.intersection_update(self._lines.refs)
         # Only its reflog shows that a branch has dropped them since.
         newest = sorted(self._lines.refs, key=lambda name: -self._lines.refs[name].committed_at)

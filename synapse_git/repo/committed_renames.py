@@ -5,11 +5,11 @@ from __future__ import annotations
 from functools import cache
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import uncommitted
+from synapse_git.repo import git, uncommitted
 from synapse_git.repo.git_objects import GitObjects
 
 _ONLY_RENAMES = ("-z", "--name-status", "--find-renames", "--diff-filter=R")
-_EACH_COMMIT = ("log", "--reverse", "--topo-order", "--no-show-signature", "--format=")
+_EACH_COMMIT = (*git.LOG, "--reverse", "--topo-order", "--format=")
 
 
 class CommittedRenames:

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import IO
+from typing import IO, NamedTuple, TypeAlias
 
 from synapse_git.base import layout, trusted_programs
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
@@ -28,6 +28,10 @@ _NO_LOCKS = "--no-optional-locks"
 # Where a user's own settings lie says nothing about which repository is meant, and hooks read them there too.
 _FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
 
+IN_UTF_8 = "--encoding=UTF-8"
+LOG = ("log", "--no-show-signature", "--no-follow", "--root", "--no-color", "--no-notes", IN_UTF_8)
+"""The start of every ``git log`` that we parse. The options cancel the user's settings that would change its output."""
+
 _deadline = ContextVar[float | None]("deadline", default=None)
 _is_confined = ContextVar("is_confined", default=True)
 
@@ -38,6 +42,17 @@ class GitFailed(CheckoutError):
 
 class GitTimeout(CheckoutError):
     """Git did not finish in time, and was killed."""
+
+
+class Access(NamedTuple):
+    """How Git finds a repository: by ``options`` before the subcommand, or else by ``env``, as in a hook."""
+
+    env: Mapping[str, str]
+    options: Sequence[str] = ()
+
+
+# A plain string is a directory in the repository.
+Repository: TypeAlias = str | Access
 
 
 @contextmanager
@@ -254,9 +269,22 @@ def run(arguments: Sequence[str], env: Mapping[str, str], *, ok: Collection[int]
     return Question(arguments, env).result(ok)
 
 
-def output(directory: str, *arguments: str, ok: Collection[int] = (0,)) -> str:
-    """What Git prints in ``directory``, without the last newline. Raises: GitFailed, GitTimeout."""
-    return os.fsdecode(run(["-C", directory, *arguments], scrubbed(os.environ), ok=ok)).removesuffix("\n")
+def offline(directory: str) -> Access:
+    """Reach the repository at ``directory`` without any fetch or hook, even if Git is `unconfined`."""
+    env = {**scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
+    return Access(env, ("-C", directory, "-c", f"core.hooksPath={os.devnull}"))
+
+
+def start(repository: Repository, *arguments: str) -> Question:
+    """Start Git in ``repository``. Raises: CheckoutError."""
+    if isinstance(repository, str):
+        return Question(["-C", repository, *arguments], scrubbed(os.environ))
+    return Question([*repository.options, *arguments], repository.env)
+
+
+def output(repository: Repository, *arguments: str, ok: Collection[int] = (0,)) -> str:
+    """What Git prints in ``repository``, without the last newline. Raises: GitFailed, GitTimeout."""
+    return os.fsdecode(start(repository, *arguments).result(ok)).removesuffix("\n")
 
 
 def commit_id(directory: str, revision: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from synapse_git.base import layout, texts
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, ref_lists, refs
 from synapse_git.repo.checkout import Checkout
 
 
@@ -39,7 +39,7 @@ def _free_branch_at(here: Checkout, commit: str) -> str:
     """The only branch at ``commit`` that no worktree has checked out; '' if there is none, or several."""
     if not commit:
         return ""
-    listing = ("for-each-ref", f"--points-at={commit}", "--format=%(refname:lstrip=2)", "refs/heads")
-    branches = set(git.output(here.root, *listing, ok=(0, 129)).splitlines())
+    at_commit = ref_lists.tips(here.root, "refs/heads", at=commit, missing="empty")
+    branches = {ref.removeprefix("refs/heads/") for ref in at_commit}
     branches -= {refs.branch(git_dir) for git_dir in checkout.every(here.common_dir)}
     return branches.pop() if len(branches) == 1 else ""

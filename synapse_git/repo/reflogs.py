@@ -7,7 +7,8 @@ from collections import defaultdict
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists, git
+from synapse_git.repo.commit_lists import Commit
 
 COMMITTING = ("commit", "cherry-pick", "revert", "am:")
 """How the messages of entries begin that add a commit with new work."""
@@ -49,8 +50,8 @@ def read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[RefMov
     logs = defaultdict[str, list[RefMove]](list)
     if not refs:
         return logs
-    options = ("--walk-reflogs", "--no-show-signature", "--ignore-missing", "-z", "--date=unix")
-    for line in git.output(common_dir, "log", *options, "--format=%H %T %P%n%gD %gs", *refs, "--").split("\0")[:-1]:
+    options = ("--walk-reflogs", "--ignore-missing", "-z", "--date=unix")
+    for line in git.output(common_dir, *git.LOG, *options, "--format=%H %T %P%n%gD %gs", *refs, "--").split("\0")[:-1]:
         ids, entry = line.split("\n", 1)
         commit, tree, *parents = ids.split()
         selector, message = entry.split(" ", 1)
@@ -62,6 +63,35 @@ def read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[RefMov
 def of(common_dir: str, ref: str) -> list[RefMove]:
     """The reflog of one ref, newest first. Raises: CheckoutError."""
     return read(common_dir, [ref])[ref]
+
+
+def commits(repository: git.Repository, ref: str) -> list[str]:
+    """List the commit of each entry of a reflog, newest first. Raises: CheckoutError, also if ``ref`` is missing."""
+    return git.output(repository, "rev-list", "--walk-reflogs", ref, "--").split()
+
+
+def described(repository: git.Repository, ref: str, *, limit: int | None = None) -> list[tuple[Commit, str]]:
+    """List each entry's commit and message, newest first; none if ``ref`` is missing. Raises: CheckoutError."""
+    form = "%n".join(["%gs", *commit_lists.FIELDS])
+    options = ["--walk-reflogs", "--ignore-missing", "-z", f"--format={form}"]
+    if limit is not None:
+        options.append(f"--max-count={limit}")
+    entries = []
+    for record in git.output(repository, *git.LOG, *options, ref, "--").split("\0")[:-1]:
+        message, *values = record.split("\n")
+        entries.append((Commit.parse(values), message))
+    return entries
+
+
+def pushes(common_dir: str, limit: int) -> list[tuple[str, str]]:
+    """List the remote branch and the commit of this clone's latest pushes, newest first. Raises: CheckoutError."""
+    by_push = ("--basic-regexp", "--grep-reflog=^update by push")  # grep.patternType may say otherwise
+    options = ("--walk-reflogs", "--remotes", *by_push, f"--max-count={limit}", "--format=%H %gD")
+    found = []
+    for line in git.output(common_dir, *git.LOG, *options, "--").splitlines():
+        commit, selector = line.split(" ", 1)
+        found.append((selector.rpartition("@{")[0], commit))
+    return found
 
 
 def head_ref(common_dir: str, git_dir: str) -> str:

@@ -140,9 +140,9 @@ def _root_refs(git_dir: str) -> dict[str, str]:
 
 
 def _log(git_dir: str, ref: str, option: str) -> list[LogEntry]:
-    form = ("--no-show-signature", "--date=unix", "--format=%H %gd %gs", "-z")
+    form = ("--date=unix", "--format=%H %gd %gs", "-z")
     entries = []
-    for line in _ask(git_dir, "log", "--walk-reflogs", *form, option, ref, "--").split("\0")[:-1]:
+    for line in _ask(git_dir, *git.LOG, "--walk-reflogs", *form, option, ref, "--").split("\0")[:-1]:
         commit, selector, message = line.split(" ", 2)
         entries.append(LogEntry(commit, int(selector.rpartition("{")[2].removesuffix("}")), message))
     return entries

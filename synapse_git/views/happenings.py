@@ -15,7 +15,7 @@ from synapse_git.history.storage import activity, landed_files, location, makers
 from synapse_git.history.storage.activity import Action, Activity
 from synapse_git.history.storage.store import Store
 from synapse_git.landing.model import results
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists
 from synapse_git.views.reader import Reader
 
 _MAX_COMMITS = 1000
@@ -123,13 +123,12 @@ def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happenin
             continue
         if (description := descriptions.get(commit)) and description not in told:
             told.add(description)
-            subject = texts.said(description.partition(" ")[2])
+            subject = texts.said(description[1])
             yield Happening(at, Kind.COMMIT, reader.name(agent), f'committed {commit[:7]}: "{subject}"')
 
 
 @lru_cache(maxsize=16)
-def _describe(common_dir: str, commits: tuple[str, ...]) -> dict[str, str]:
+def _describe(common_dir: str, commits: tuple[str, ...]) -> dict[str, tuple[int, str]]:
     """The author's time and the subject of each commit that still exists."""
-    options = ("--no-walk=unsorted", "--ignore-missing", "--no-commit-header", "--format=%H %at %s")
-    listed = git.output(common_dir, "rev-list", *options, "--end-of-options", *commits, "--")
-    return {commit: rest for commit, _, rest in (line.partition(" ") for line in listed.split("\n"))}
+    found = commit_lists.describe(common_dir, *commits, untrusted=True, ancestors=False, order="given", missing="skip")
+    return {commit.id: (commit.authored_at, commit.subject) for commit in found}

@@ -23,7 +23,7 @@ from synapse_git.history.storage.store import Store, Stored
 from synapse_git.history.storage.turn_ends import TurnEnd
 from synapse_git.history.storage.turns import Turn
 from synapse_git.landing.model import results
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists, git
 from synapse_git.views import branch_states, marks
 from synapse_git.views.branch_states import BranchState
 
@@ -143,7 +143,7 @@ class _Repository:
 
     def _are_pushed(self, commits: Sequence[str]) -> bool:
         with suppress(git.GitFailed):  # Git may have pruned one
-            return not git.output(self._common_dir, "rev-list", "--max-count=1", *commits, "--not", "--remotes", "--")
+            return commit_lists.is_empty(self._common_dir, *commits, "--not", "--remotes")
         return False
 
     def _read_commit_times(self, agent: str) -> dict[str, float]:

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from synapse_git.base.bounded import trim
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
-from synapse_git.repo import git, reflogs, refs, uncommitted
+from synapse_git.repo import ancestry, commit_lists, git, reflogs, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 from synapse_hub.checkouts import changed_paths, head_moves, index_entries
@@ -108,8 +108,7 @@ def _examine(here: Checkout, move: Move) -> _Reset:
     if move.how.removeprefix(_RESET).startswith(_STEPS_BACK):
         return harmless
     env = _git_env(here)
-    _, printed, _ = git.ask(["merge-base", move.old, move.new], env)
-    merge_base = printed.decode().strip()
+    merge_base = ancestry.merge_base(git.Access(env), move.old, move.new, missing="empty")
     if merge_base in ("", move.new) or _was_made_on_this_branch(here, move.new):
         return harmless
     return _Reset(move, merge_base, frozenset(changed_paths.between(env, merge_base, move.new)))
@@ -133,7 +132,7 @@ def _reverted_files(
         return []
     staged = index_entries.read(here.root, paths, env)
     own_range = f"{reset.merge_base}..{reset.move.old}"
-    own_commits = git.output(here.root, "rev-list", own_range, "--", *uncommitted.specs(paths)).split()
+    own_commits = commit_lists.ids(here.root, own_range, pathspecs=uncommitted.specs(paths))
     found = []
     with closing(GitObjects(here.common_dir)) as objects:
         for path in paths:

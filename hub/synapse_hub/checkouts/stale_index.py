@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import git, refs, uncommitted
+from synapse_git.repo import ancestry, git, refs, uncommitted
 from synapse_hub.checkouts import changed_paths, head_moves
 
 _NOTE = "synapse/index-behind"
@@ -98,8 +98,9 @@ def _by_plumbing(git_dir: str) -> _Move | None:
 
 def _moved_paths(old: str, env: Mapping[str, str]) -> set[str]:
     """What HEAD has gained since ``old``. Nothing for a step back, as ``git reset --soft`` takes it."""
-    status, _, _ = git.ask(["merge-base", "--is-ancestor", "HEAD", old], env)
-    return set(changed_paths.between(env, old, "HEAD")) if status == 1 else set()
+    if ancestry.contains(git.Access(env), old, "HEAD", if_missing=True):
+        return set()
+    return set(changed_paths.between(env, old, "HEAD"))
 
 
 def _forget_if_caught_up(git_dir: str, *, pending: bool = False) -> None:

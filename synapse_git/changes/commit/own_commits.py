@@ -9,7 +9,7 @@ from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.work.checkout_work import Work, is_called
 from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.makers import Maker
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists, git
 
 _MAX_COMMITS = 200
 _PERSON = Maker("", "")
@@ -38,8 +38,7 @@ def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
 
 def _makers(work: Work, *revisions: str) -> Iterator[Maker]:
     """Who first made each commit. A pull merges or rebases others' commits, which does not make them the puller's."""
-    listed = git.output(work.tree.root, "rev-list", "--no-merges", f"--max-count={_MAX_COMMITS}", *revisions, "--")
-    for commit in listed.split():
+    for commit in commit_lists.ids(work.tree.root, *revisions, merges="none", limit=_MAX_COMMITS):
         maker = makers.of(work.store, "commit", commit) or _PERSON
         for original in maker.originals or [commit]:
             yield makers.of(work.store, "commit", original) or _PERSON

@@ -17,7 +17,7 @@ from synapse_git.history.recording.losses.other_files import OtherFiles
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.parked_lines import Parked
 from synapse_git.history.storage.store import Stored
-from synapse_git.repo import uncommitted
+from synapse_git.repo import commit_lists, git, uncommitted
 
 _MAX_COMMITS = 100
 _MAX_OTHER_NAMES = 200
@@ -64,9 +64,15 @@ class _Search:
         revisions = ["--branches", "--remotes", "--tags", "HEAD", *known_tips]
         if old_head:
             revisions.append(f"^{old_head}")
-        options = ["--ignore-missing", "--full-history", f"--max-count={_MAX_COMMITS}"]
-        listed = uncommitted.ask(tree.root, ["rev-list", *options, *revisions, "--", *uncommitted.specs([path])])
-        for commit in listed.decode("ascii").split():
+        commits = commit_lists.ids(
+            git.offline(tree.root),
+            *revisions,
+            pathspecs=uncommitted.specs([path]),
+            full_history=True,
+            limit=_MAX_COMMITS,
+            missing="skip",
+        )
+        for commit in commits:
             yield self._at(commit, path)
         if old_head and head and not in_head.mode:  # commits may have renamed the file
             new_names = [name for name in tree.between(old_head, head) if not tree.objects.entry(old_head, name)]

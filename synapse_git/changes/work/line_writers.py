@@ -12,7 +12,7 @@ from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.history.lines import line_matching, writers
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.storage import makers
-from synapse_git.repo import git
+from synapse_git.repo import ancestry, git
 
 _BLAMED_COMMIT = re.compile(r"^([0-9a-f]{40,64}) \d+ \d+", re.MULTILINE)
 
@@ -70,7 +70,7 @@ def of(work: Work, path: str, first: int, last: int) -> LineWriter:
             made[commit] = maker
     if not made:
         return LineWriter([], commits[0] if len(commits) == 1 else "")
-    newest = git.output(work.tree.root, "merge-base", "--independent", *made).split()
+    newest = ancestry.independent(work.tree.root, made)
     return LineWriter(sorted({made[commit].agent for commit in newest}), newest[0], made[newest[0]].session)
 
 

@@ -16,7 +16,7 @@ from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
 from synapse_git.landing.model import branches
-from synapse_git.repo import git
+from synapse_git.repo import ancestry
 from synapse_git.views import patch_paths, unseen_turns
 
 # Compilers and grep add a column or a colon.
@@ -143,7 +143,7 @@ def _is_missing_from(root: str, writer: LineWriter) -> bool:
     """Are the lines uncommitted, or from a commit that the worktree at ``root`` does not have?"""
     if not writer.commit:
         return True
-    return git.output(root, "merge-base", writer.commit, "HEAD", ok=(0, 1, 128)) != writer.commit
+    return not ancestry.contains(root, "HEAD", writer.commit, if_missing=False)
 
 
 def _in_unseen_turns(context: Context, places: Sequence[Place], to: str | None) -> list[Place]:

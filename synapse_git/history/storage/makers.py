@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Literal, NamedTuple, get_args
 
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists
 
 Kind = Literal["commit", "stash", "rebase", "push"]
 
@@ -71,8 +71,8 @@ def discarded(git_dir: str, tentative: Sequence[str]) -> set[str]:
     """Select the ``tentative`` commits that no branch has, and that no reflog remembers. Raises: CheckoutError."""
     if not tentative:
         return set()
-    listed = git.output(git_dir, "rev-list", "--ignore-missing", *tentative, "--not", "--branches", "--reflog", "--")
-    return set(listed.split()).intersection(tentative)
+    listed = commit_lists.ids(git_dir, *tentative, "--not", "--branches", "--reflog", missing="skip")
+    return set(listed).intersection(tentative)
 
 
 def _encode(maker: Maker) -> bytes:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from synapse_git.landing.model import results
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.steps import Steps
-from synapse_git.repo import bases, git, mainlines, remotes
+from synapse_git.repo import bases, mainlines, reflogs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 
@@ -35,6 +35,6 @@ def _of_last_landing(here: Checkout, branch: Branch) -> str:
         if result.branch == branch.name and result.by_pr and result.into:
             if result.is_inferred or result.into.partition("/")[2] in mainlines.MAIN_NAMES:
                 return ""
-            earlier_tips = git.output(here.common_dir, "rev-list", "--walk-reflogs", branch.ref, "--").split()
+            earlier_tips = reflogs.commits(here.common_dir, branch.ref)
             return result.into if result.tip in earlier_tips else ""
     return ""

@@ -10,9 +10,10 @@ from itertools import pairwise
 
 from synapse_git.landing.destinations import rewrites
 from synapse_git.landing.destinations.push_target import Target
-from synapse_git.landing.destinations.rewrites import BranchCommit, Rewrites
+from synapse_git.landing.destinations.rewrites import Rewrites
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import earlier_tips, git, reflogs
+from synapse_git.repo import commit_lists, earlier_tips, ref_lists, reflogs
+from synapse_git.repo.commit_lists import Commit
 from synapse_git.repo.reflogs import RefMove
 
 AMENDS = ("commit (amend)", "fixup: updating ")
@@ -31,7 +32,7 @@ def moves_since(common_dir: str, log: Sequence[RefMove], pushed: str) -> list[Re
     if not log:
         return []
     tips = {move.commit for move in log[:_MAX_REFLOG_ENTRIES]}
-    containing = {pushed, *git.output(common_dir, "rev-list", "--ancestry-path", *tips, f"^{pushed}", "--").split()}
+    containing = {pushed, *commit_lists.ids(common_dir, *tips, f"^{pushed}", ancestry_path=True)}
     for index, move in enumerate(log):
         if move.commit in containing:
             return [*log[index::-1]]
@@ -48,8 +49,8 @@ def reaches_back(common_dir: str, ref: str, log: Sequence[RefMove], target: Targ
             # This clone pushed it, perhaps before the branch was created anew.
             is_older = oldest.at < move.at or (oldest.at == move.at and _is_creation(log))
             return is_older and not earlier_tips.has_gap(common_dir, ref)
-    committed_at = git.output(common_dir, "rev-list", "-1", "--no-commit-header", "--format=%ct", target.tip, "--")
-    return _is_creation(log) or oldest.at < int(committed_at)
+    [pushed] = commit_lists.describe(common_dir, target.tip, limit=1)
+    return _is_creation(log) or oldest.at < pushed.committed_at
 
 
 def _is_creation(log: Sequence[RefMove]) -> bool:
@@ -60,7 +61,7 @@ def _is_creation(log: Sequence[RefMove]) -> bool:
 
 def dropped_by_push(
     common_dir: str, branch: Branch, main: Branch, target: Target, moves: Sequence[RefMove], replaced: Sequence[str]
-) -> list[BranchCommit]:
+) -> list[Commit]:
     """The commits whose work ``target`` would lose, oldest first. Raises: CheckoutError.
 
     ``moves``: as `moves_since` gives them. Without any, only the content counts.
@@ -78,8 +79,8 @@ def _other_branches(common_dir: str, target: Target) -> list[str]:
 
     A branch that has all of the pushed one is a backup or builds on it, and gives no right to replace it.
     """
-    listed = git.output(common_dir, "for-each-ref", "--format=%(refname)", f"--contains={target.tip}", _REMOTES)
-    patterns = [f"*/{target.name}", *(ref.removeprefix(_REMOTES) for ref in listed.split())]
+    holders = ref_lists.tips(common_dir, _REMOTES, containing=[target.tip])
+    patterns = [f"*/{target.name}", *(ref.removeprefix(_REMOTES) for ref in holders)]
     return [*(f"--exclude={pattern}" for pattern in patterns), "--remotes"]
 
 
@@ -114,4 +115,4 @@ def _keeps_work(common_dir: str, compare: Rewrites, previous: RefMove, move: Ref
 
 
 def _contains_any(common_dir: str, tip: str, commits: set[str]) -> bool:
-    return not commits.issubset(git.output(common_dir, "rev-list", *commits, f"^{tip}", "--").split())
+    return not commits.issubset(commit_lists.ids(common_dir, *commits, f"^{tip}"))

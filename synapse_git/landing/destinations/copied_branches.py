@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 from synapse_git.base import repo_paths
 from synapse_git.landing.destinations import pushed_commits
 from synapse_git.landing.destinations.push_target import Target
-from synapse_git.landing.model import branches, own_commits
+from synapse_git.landing.model import own_commits
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import git, reflogs, remotes
+from synapse_git.repo import ancestry, git, reflogs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.reflogs import RefMove
 
@@ -34,7 +34,9 @@ def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target, en
         return "it began as a copy of a pull request"
     for move in beginning:
         unmerged = f"{main.commit}..{move.commit}"
-        is_fetched = bool(_FETCHED.match(move.message)) and bool(branches.count(here, unmerged))
+        is_fetched = bool(_FETCHED.match(move.message)) and not ancestry.contains(
+            here.common_dir, main.commit, move.commit, if_missing=True
+        )
         # A colleague's commits that are on a remote branch are the lower part of a stack.
         if is_fetched or pushed_commits.by_others(here, env, unmerged, "--not", "--remotes"):
             return "it began as a copy of a fetched branch or pull request"

@@ -6,11 +6,10 @@ from contextlib import suppress
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.destinations.remote_view import RemoteView
-from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git, remotes
+from synapse_git.repo import ancestry, commit_lists, git, ref_lists, remotes
 from synapse_git.repo.checkout import Checkout
 
 
@@ -35,20 +34,18 @@ def check_remote_branches(here: Checkout, branch: Branch, main: Branch, pushed_a
             continue
         if not merged_branches.has_changes_of(here.common_dir, main.commit, tip):
             detail = f"putting it on {main.shown} would rewrite commits that {repo_paths.show(holder.short)} has too"
-            may_be_base = branches.count(here, f"{tip}..{branch.commit}")
+            may_be_base = not ancestry.contains(here.common_dir, tip, branch.commit, if_missing=True)
             raise NotLanded(Reason.REMOTE, detail, _fix(branch, main, holder.short if may_be_base else ""))
 
 
 def _holders(here: Checkout, branch: Branch, main: Branch, pattern: str) -> list[str]:
     """The refs that contain an unmerged commit of the branch."""
     last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
-    listed = git.output(here.common_dir, "rev-list", "--parents", branch.commit, f"^{last}", f"^{main.commit}", "--")
-    rows = [row.split() for row in listed.splitlines()]
-    unmerged = {row[0] for row in rows}
-    oldest = [f"--contains={commit}" for commit, *parents in rows if unmerged.isdisjoint(parents)]
+    unmerged = commit_lists.parents(here.common_dir, branch.commit, f"^{last}", f"^{main.commit}")
+    oldest = [commit for commit, parents in unmerged.items() if unmerged.keys().isdisjoint(parents)]
     if not oldest:
         return []
-    return git.output(here.common_dir, "for-each-ref", "--format=%(refname)", *oldest, pattern).splitlines()
+    return list(ref_lists.tips(here.common_dir, pattern, containing=oldest))
 
 
 def _fix(branch: Branch, main: Branch, other_base: str) -> str:

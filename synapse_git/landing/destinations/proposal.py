@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.repo import git
+from synapse_git.repo import commit_logs, git
 
 # GitHub's limit in characters. As bytes, it also fits into one argument of a command.
 MAX_BODY_BYTES = 65_536
@@ -67,9 +67,8 @@ class Proposal(NamedTuple):
 
 def messages(common_dir: str, *revisions: str) -> list[str]:
     """The messages of the commits to merge, oldest first. There is at least one. Raises: CheckoutError."""
-    options = ("--reverse", "--no-merges", "--no-show-signature", "-z", "--format=%B")
-    listed = git.output(common_dir, "log", *options, *revisions, "--")
-    return [message.strip() for message in listed.split("\0")[:-1]] or [""]
+    listed = commit_logs.messages(common_dir, *revisions, merges="none", oldest_first=True)
+    return [message.text.strip() for message in listed] or [""]
 
 
 def decode(content: bytes) -> str:

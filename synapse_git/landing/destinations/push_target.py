@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from synapse_git.landing.model import own_commits
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import checkout, git, remotes
+from synapse_git.repo import checkout, git, reflogs, remotes
 from synapse_git.repo.remotes import RemoteBranch
 
 _MAX_PUSHES = 2000
@@ -59,10 +59,8 @@ def _on_named_remote(common_dir: str, remote: str, name: str) -> Target:
 def earlier(common_dir: str, branch: Branch) -> list[RemoteBranch]:
     """The remote branches to which a commit that was made on ``branch`` has been pushed. Raises: CheckoutError."""
     made = own_commits.made_on(common_dir, branch)
-    options = ("--walk-reflogs", "--remotes", "--grep-reflog=^update by push", f"--max-count={_MAX_PUSHES}")
     found = []
-    for line in git.output(common_dir, "log", "--no-show-signature", "--format=%H %gD", *options, "--").splitlines():
-        commit, selector = line.split(" ", 1)
-        if commit in made and (pushed := remotes.parse(common_dir, selector.rpartition("@{")[0])):
+    for ref, commit in reflogs.pushes(common_dir, _MAX_PUSHES):
+        if commit in made and (pushed := remotes.parse(common_dir, ref)):
             found.append(pushed)
     return [*dict.fromkeys(found)]

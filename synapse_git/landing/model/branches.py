@@ -8,13 +8,13 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import first_checkout, heads
 from synapse_git.merging import merged_branches
-from synapse_git.repo import checkout, git, reflogs, refs
+from synapse_git.repo import checkout, commit_lists, git, ref_lists, reflogs, refs
 from synapse_git.repo.branch_refs import FETCHED, Ref
 from synapse_git.repo.checkout import Checkout
 
@@ -65,16 +65,13 @@ class Pull(NamedTuple):
 
 def read(here: Checkout) -> dict[str, Branch]:
     """All local branches by name. Raises: CheckoutError."""
-    form = "%(refname)%00%(objectname)%00%(worktreepath)%00%(upstream)%00"
     checkouts = git_dirs(here.common_dir)
     head_of = {root: heads.read(here, root, git_dir) for root, git_dir in checkouts.items()}
     root_of = {head.ref: root for root, head in head_of.items()}
     found = {}
-    for row in git.output(here.common_dir, "for-each-ref", f"--format={form}", _HEADS).split("\0\n"):
-        if row:
-            ref, commit, root, upstream = row.split("\0")[:4]
-            name = ref.removeprefix(_HEADS)
-            found[name] = Branch(name, commit, _files_of(root, here) or root_of.get(ref, ""), upstream, ref)
+    for ref, commit, root, upstream in ref_lists.local_branches(here.common_dir):
+        name = ref.removeprefix(_HEADS)
+        found[name] = Branch(name, commit, _files_of(root, here) or root_of.get(ref, ""), upstream, ref)
     taken = {branch.root for branch in found.values()}
     for root, git_dir in checkouts.items():
         if head_of[root].is_detached and root not in taken and (commit := refs.head(git_dir)):
@@ -150,9 +147,9 @@ def unmerged(here: Checkout, branch: Branch, main: Branch) -> list[UnmergedCommi
     return inherited_commits.unmerged(here.common_dir, branch.ref, branch.commit, main.ref, main.commit)
 
 
-def count(here: Checkout, *revisions: str) -> int:
-    """How many commits ``git rev-list`` finds. Raises: CheckoutError."""
-    return int(git.output(here.common_dir, "rev-list", "--count", "--ignore-missing", *revisions, "--"))
+def count(here: Checkout, *revisions: str, merges: Literal["too", "only", "none"] = "too") -> int:
+    """Count the selected commits. A revision that is missing is left out. Raises: CheckoutError."""
+    return commit_lists.count(here.common_dir, *revisions, merges=merges, missing="skip")
 
 
 class Divergence(NamedTuple):
@@ -165,7 +162,7 @@ class Divergence(NamedTuple):
 def divergence(here: Checkout, branch: Branch, main: Branch) -> Divergence:
     """Compare two branches that have a common history. Raises: CheckoutError."""
     part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
-    merges = count(here, "--merges", branch.commit, f"^{part.last}", f"^{main.commit}")
+    merges = count(here, branch.commit, f"^{part.last}", f"^{main.commit}", merges="only")
     return Divergence(behind=part.base != main.commit, has_merges=bool(merges))
 
 

@@ -17,7 +17,7 @@ from synapse_git.landing.stages import landing_question, permission
 from synapse_git.landing.stages.destination import Destinations
 from synapse_git.landing.stages.people import people_in
 from synapse_git.merging.inherited_commits import UnmergedCommit
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists
 
 
 @contextmanager
@@ -133,11 +133,9 @@ class LandingApproval:
         if call is None:
             return True
         seen = [main.commit, *landing_question.tips_among(self._shown_ids())]
-        listing = ("rev-list", "--timestamp", "--ignore-missing", branch.commit, "--not", *seen, "--")
         with applicant(self._invocation) as agent:
-            for row in git.output(self._here.common_dir, *listing).splitlines():
-                committed_at, commit = row.split()
-                if not permission.is_made_since(agent, commit, int(committed_at), call.began):
+            for commit in commit_lists.describe(self._here.common_dir, branch.commit, "--not", *seen, missing="skip"):
+                if not permission.is_made_since(agent, commit.id, commit.committed_at, call.began):
                     return True
         return False
 

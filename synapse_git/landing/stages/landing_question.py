@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from synapse_git.base import texts
 from synapse_git.merging import inherited_commits
 from synapse_git.merging.inherited_commits import UnmergedCommit
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists
 from synapse_git.repo.checkout import Checkout
 
 _TIP = "land up to "
@@ -24,7 +24,7 @@ def about_tips(here: Checkout, tips: Mapping[str, str]) -> str:
     """Name the last commit of each branch. ``tips``: by the branch's name. Raises: CheckoutError."""
     named = []
     for name, commit in [*tips.items()][:_MAX_NAMED_BRANCHES]:
-        subject = git.output(here.common_dir, "rev-list", "--max-count=1", "--no-commit-header", "--format=%s", commit)
+        subject = commit_lists.describe(here.common_dir, commit, limit=1)[0].subject
         named.append(f'{texts.said(name)} is at {commit[:7]} "{texts.said(subject, most=_MAX_SUBJECT_CHARACTERS)}"')
     return f"{texts.few(named, _MAX_NAMED_BRANCHES, len(tips))}." if named else ""
 

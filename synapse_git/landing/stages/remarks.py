@@ -13,7 +13,7 @@ from synapse_git.landing.model.outcome import Outcome, Status
 from synapse_git.landing.stages import own_sources
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.merging import merged_branches, numbered_files
-from synapse_git.repo import checkout, git, refs, settings
+from synapse_git.repo import checkout, commit_lists, refs, settings
 from synapse_git.repo.checkout import Checkout
 
 _DONE = (Status.LANDED, Status.PUSHED)
@@ -84,15 +84,15 @@ def emptied_commits(here: Checkout, branch: Branch, main: Branch, rebased: str) 
     if rebased == main.commit:  # the whole branch is reported as merged
         return []
 
-    def listed(*revisions: str) -> Counter[str]:
+    def listed(*revisions: str) -> Counter[tuple[int, str]]:
         """A rebase keeps each commit's date and subject."""
-        options = ("--no-commit-header", "--no-merges", "--reverse", "--format=%at %s")
-        return Counter(filter(None, git.output(here.common_dir, "rev-list", *options, *revisions, "--").split("\n")))
+        commits = commit_lists.describe(here.common_dir, *revisions, merges="none", oldest_first=True)
+        return Counter((commit.authored_at, commit.subject) for commit in commits)
 
     last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
     dropped = listed(branch.commit, f"^{main.commit}", f"^{last}") - listed(f"{main.commit}..{rebased}")
     base = main.shown.partition("/")[2] if main.ref.startswith("refs/remotes/") else main.shown
-    subjects = [texts.said(line.partition(" ")[2], most=100) for line in dropped.elements()]
+    subjects = [texts.said(subject, most=100) for _, subject in dropped.elements()]
     notes = [f'dropped "{subject}": {base} already has its change' for subject in subjects[:_NAMED_COMMITS]]
     if len(subjects) > _NAMED_COMMITS:
         notes.append(f"and {len(subjects) - _NAMED_COMMITS} more such commits")
@@ -101,13 +101,12 @@ def emptied_commits(here: Checkout, branch: Branch, main: Branch, rebased: str) 
 
 def new_commits(here: Checkout, branch: Branch, main: Branch) -> Iterator[str]:
     """Name the commits of main that the branch lacks, since one of them may be why its tests fail."""
-    revisions = ("--no-merges", f"{branch.commit}..{main.commit}")
-    total = branches.count(here, *revisions)
+    span = f"{branch.commit}..{main.commit}"
+    total = branches.count(here, span, merges="none")
     if not total:
         return
     yield f"{main.shown} has {texts.count(total, 'commit')} that the branch lacks:"
-    options = ("--no-commit-header", "--format=%h %s", f"--max-count={_NAMED_COMMITS}")
-    for line in git.output(here.common_dir, "rev-list", *options, *revisions, "--").split("\n"):
+    for line in commit_lists.one_liners(here.common_dir, span, merges="none", limit=_NAMED_COMMITS):
         yield f"  {texts.said(line, most=100)}"
     if total > _NAMED_COMMITS:
         yield f"  For all of them: git log --oneline {branch.commit[:10]}..{main.commit[:10]}"

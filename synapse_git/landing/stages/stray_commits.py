@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from synapse_git.base import texts
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, reflogs, refs
 
 # How `git commit` begins its entries in a reflog. A landing's own commits have other words.
 _COMMITTED = ("commit: ", "commit (amend): ", "commit (merge): ")
@@ -12,7 +12,7 @@ _COMMITTED = ("commit: ", "commit (amend): ", "commit (merge): ")
 
 def reflog_length(branch: Branch) -> int:
     """Of the HEAD of its worktree. Raises: CheckoutError."""
-    return int(git.output(branch.root, "rev-list", "--walk-reflogs", "--count", "HEAD", "--"))
+    return len(reflogs.commits(branch.root, "HEAD"))
 
 
 def warnings(branch: Branch, earlier_length: int) -> list[str]:

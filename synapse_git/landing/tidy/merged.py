@@ -3,20 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import NamedTuple
 
 from synapse_git.landing.model import own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
 from synapse_git.merging.merged_cache import MergedPart
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists, ref_lists
 from synapse_git.repo.bases import Bases, Why
 from synapse_git.repo.mainlines import Mainline
-
-
-class Commit(NamedTuple):
-    parents: list[str]
-    subject: str
 
 
 class Graph:
@@ -25,14 +19,9 @@ class Graph:
     def __init__(self, common_dir: str, heads: Collection[str], base: str) -> None:
         self._common_dir = common_dir
         self.base = base
-        self.commits: dict[str, Commit] = {}
         wanted = set(heads) - {"", base}
-        options = "--no-commit-header", "--format=%H %P%x00%s", "--ignore-missing"
-        listed = git.output(common_dir, "rev-list", *options, *wanted, f"^{base}", "--") if wanted else ""
-        for line in filter(None, listed.split("\n")):
-            ids, _, subject = line.partition("\0")
-            commit, *parents = ids.split()
-            self.commits[commit] = Commit(parents, subject)
+        listed = commit_lists.describe(common_dir, *wanted, f"^{base}", missing="skip") if wanted else []
+        self.commits = {commit.id: commit for commit in listed}
 
     def ahead(self, head: str) -> set[str]:
         """The commits of ``head`` that ``base`` lacks."""
@@ -94,8 +83,7 @@ def _as_merged(common_dir: str, branch: Branch, main: str) -> MergedPart | None:
         return part
     if not branch.upstream.startswith("refs/remotes/"):
         return None
-    options = ("--format=%(objectname)", "--contains", branch.commit)
-    for reviewed in git.output(common_dir, "for-each-ref", *options, branch.upstream).split():
+    for reviewed in ref_lists.tips(common_dir, branch.upstream, containing=[branch.commit]).values():
         if reviewed != branch.commit:
             part = merged_branches.merged_part(common_dir, reviewed, main)
             if part.last == reviewed:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import checkout, git
+from synapse_git.repo import checkout, commit_lists, git, ref_lists, reflogs
 
 _PRIVATE_REFS = ("refs/worktree/", "refs/bisect/", "refs/rewritten/")
 
@@ -15,9 +15,9 @@ _PRIVATE_REFS = ("refs/worktree/", "refs/bisect/", "refs/rewritten/")
 def private_refs(branch: Branch) -> list[str]:
     """The worktree's own refs that hold something which no branch or tag has. Raises: CheckoutError."""
     found = []
-    for ref in git.output(branch.root, "for-each-ref", "--format=%(refname)", *_PRIVATE_REFS).splitlines():
+    for ref in ref_lists.tips(branch.root, *_PRIVATE_REFS):
         others = ("--not", branch.commit, "--branches", "--tags", "--remotes")
-        if git.output(branch.root, "rev-list", "--objects", "--max-count=1", ref, *others, "--"):
+        if commit_lists.has_objects(branch.root, ref, *others):
             found.append(ref)
     return found
 
@@ -49,12 +49,12 @@ def _own_commits(git_dir: str, other_git_dir: str) -> list[str]:
     A tag is no proof that a commit was pushed: Git does not record where a tag came from.
     """
     # A submodule's HEAD is detached, so `git submodule update` leaves a new commit in the reflog alone.
-    log = [row.split(" ", 1) for row in _ask(git_dir, "log", "--walk-reflogs", "--format=%H %gs", "HEAD")]
-    left_behind = [commit for (_, later), (commit, how) in pairwise(log) if _is_left_behind(how, later)]
-    unpushed = _ask(git_dir, "rev-list", "--all", *left_behind, "--not", "--remotes")
+    log = reflogs.described(_submodule(git_dir), "HEAD")
+    left_behind = [commit.id for (_, later), (commit, how) in pairwise(log) if _is_left_behind(how, later)]
+    unpushed = commit_lists.ids(_submodule(git_dir), "--all", *left_behind, "--not", "--remotes", missing="skip")
     if not unpushed or not os.path.isdir(other_git_dir):
         return unpushed
-    elsewhere = set(_ask(other_git_dir, "rev-list", "--all"))
+    elsewhere = set(commit_lists.ids(_submodule(other_git_dir), "--all", missing="skip"))
     return [commit for commit in unpushed if commit not in elsewhere]
 
 
@@ -62,9 +62,6 @@ def _is_left_behind(message: str, next_message: str) -> bool:
     return message.startswith(("commit", "cherry-pick")) and next_message.startswith("checkout:")
 
 
-def _ask(git_dir: str, command: str, *arguments: str) -> list[str]:
+def _submodule(git_dir: str) -> git.Access:
     # Without --work-tree, Git fails if the submodule's directory is gone.
-    printed = git.output(
-        git_dir, "--work-tree=.", "-c", "log.showSignature=false", command, "--ignore-missing", *arguments, "--"
-    )
-    return printed.split("\n") if printed else []
+    return git.Access(git.scrubbed(os.environ), ("-C", git_dir, "--work-tree=."))

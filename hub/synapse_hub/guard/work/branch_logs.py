@@ -8,8 +8,8 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from synapse_git.base.files import written_at
-from synapse_git.merging.dropped_commits import Commit
-from synapse_git.repo import git, refs
+from synapse_git.repo import git, ref_lists, reflogs, refs
+from synapse_git.repo.commit_lists import Commit
 from synapse_hub.checkouts.head_moves import Action
 
 _MAX_ENTRIES = 200
@@ -28,36 +28,16 @@ def tips(common_dir: str) -> Mapping[str, str]:
     return _listed(common_dir, (refs.branches_stamp(common_dir), folders))
 
 
-def tags(root: str) -> dict[str, str]:
-    """Map each tag to the object that it marks."""
-    listed = git.output(root, "for-each-ref", "--format=%(refname:lstrip=2) %(objectname) %(*objectname)", "refs/tags")
-    marked = {}
-    for row in filter(None, listed.split("\n")):
-        name, direct, peeled = row.split(" ")
-        marked[name] = peeled or direct
-    return marked
-
-
 def reflog(root: str, branch: str) -> list[Entry]:
     """The latest entries, newest first. Empty for a branch that is deleted or has no reflog."""
-    options = ("--walk-reflogs", "--ignore-missing", f"--max-count={_MAX_ENTRIES}", "-z")
-    listed = git.output(root, "log", *options, "--format=%H%n%ae %at%n%s%n%gs", f"refs/heads/{branch}", "--")
-    entries = []
-    for row in listed.split("\0")[:-1]:
-        commit, authored, subject, message = row.split("\n", 3)
-        entries.append(Entry(Commit(commit, authored, subject), Action.parse(message)))
-    return entries
+    entries = reflogs.described(root, f"refs/heads/{branch}", limit=_MAX_ENTRIES)
+    return [Entry(commit, Action.parse(message)) for commit, message in entries]
 
 
 def committed_since(root: str, branch: str, at: float) -> list[str]:
     """The commits that were made on ``branch`` since that Unix time, newest first, even if it has dropped them."""
-    options = ("--walk-reflogs", "--ignore-missing", f"--max-count={_MAX_ENTRIES}", "--format=%H %ct %gs")
-    commits = []
-    for row in git.output(root, "log", "-z", *options, f"refs/heads/{branch}", "--").split("\0")[:-1]:
-        commit, committed_at, message = row.split(" ", 2)
-        if int(committed_at) >= int(at) and Action.parse(message).verb == "commit":
-            commits.append(commit)
-    return commits
+    made = (commit for commit, action in reflog(root, branch) if action.verb == "commit")
+    return [commit.id for commit in made if commit.committed_at >= int(at)]
 
 
 def originals(log: list[Entry], commit: Commit) -> list[str]:
@@ -79,6 +59,5 @@ def originals(log: list[Entry], commit: Commit) -> list[str]:
 
 @lru_cache(maxsize=32)
 def _listed(common_dir: str, _stamp: object) -> Mapping[str, str]:
-    asked = ["--git-dir", common_dir, "for-each-ref", "--format=%(objectname) %(refname:lstrip=2)", "refs/heads"]
-    lines = os.fsdecode(git.run(asked, git.scrubbed(os.environ))).split("\n")[:-1]
-    return {branch: tip for tip, _, branch in (line.partition(" ") for line in lines)}
+    repository = git.Access(git.scrubbed(os.environ), ("--git-dir", common_dir))
+    return {ref.removeprefix("refs/heads/"): tip for ref, tip in ref_lists.tips(repository, "refs/heads").items()}

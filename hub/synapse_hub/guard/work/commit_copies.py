@@ -9,10 +9,10 @@ from itertools import dropwhile, pairwise
 
 from synapse_git.base import files
 from synapse_git.merging import dropped_commits
-from synapse_git.merging.dropped_commits import Commit
 from synapse_git.repo import refs
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.commit_lists import Commit
 from synapse_hub.checkouts.head_moves import Move
 from synapse_hub.guard.work import branch_logs
 
@@ -61,7 +61,7 @@ class CommitCopies:
     def _recommitted(self, here: Checkout, commit: str) -> list[str]:
         candidates: list[Commit] = []
         for revision in dict.fromkeys(self._uncommitted.pop(here.git_dir, [])):
-            candidates += dropped_commits.listed(here.root, "--no-walk", revision)
+            candidates += dropped_commits.listed(here.root, revision, ancestors=False)
         carried = dropped_commits.carried_by(here.root, candidates[-_MAX_COMPARED_COMMITS:], commit)
         if carried:  # the rest may follow in further commits
             self.expect(here, [candidate.id for candidate in candidates if candidate.id not in carried])
@@ -101,7 +101,7 @@ def _of_rebase(root: str, moves: Sequence[Move], known: dict[str, list[str]]) ->
     if not made:
         return {}
     replaced = dropped_commits.listed(root, _tip_before(root, moves), f"^{moves[-1].new}")
-    copies = {copy.id: copy for copy in dropped_commits.listed(root, "--no-walk", *(move.new for move in made))}
+    copies = {copy.id: copy for copy in dropped_commits.listed(root, *(move.new for move in made), ancestors=False)}
     unmatched = [commit for commit in replaced if not _twins(commit, copies.values())]
     sources = {}
     for move in made:

@@ -12,7 +12,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MAX_HEAD_MOVES, Change, FileVersions, Version
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.work.checkout_work import Work
-from synapse_git.repo import git, refs
+from synapse_git.repo import commit_lists, refs
 
 
 class ChangedFiles:
@@ -57,9 +57,10 @@ class ChangedFiles:
                 return move.commit
         if not self._head:
             return ""
-        before = f"--min-age={int(self._since) - 1}"
-        dated = git.output(self._work.tree.root, "rev-list", "-1", "--first-parent", before, self._head)
-        return dated or (moves[-1].commit if moves else self._head)
+        before = int(self._since) - 1
+        if dated := commit_lists.ids(self._work.tree.root, self._head, first_parent=True, until=before, limit=1):
+            return dated[0]
+        return moves[-1].commit if moves else self._head
 
     def _committed_paths(self) -> list[str]:
         if self.base == self._head:

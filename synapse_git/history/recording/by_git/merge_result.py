@@ -11,7 +11,7 @@ from synapse_git.base import files
 from synapse_git.history.lines.writers import Cause
 from synapse_git.history.recording.checkout.reading import Reading, has_content
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.repo import operations, refs, uncommitted
+from synapse_git.repo import ancestry, git, operations, refs
 
 _MAX_MESSAGE_BYTES = 1 << 20
 
@@ -58,8 +58,8 @@ class MergeResult(NamedTuple):
             return self.trees[0]
         # After a squash that could fast-forward, AUTO_MERGE is left over from an earlier merge.
         merged, squashed = self.trees
-        has_diverged = uncommitted.ask(self.checkout.root, ["rev-list", "-1", head, f"^{squashed}", "--"])
-        return merged if has_diverged else squashed
+        could_fast_forward = ancestry.contains(git.offline(self.checkout.root), squashed, head)
+        return squashed if could_fast_forward else merged
 
 
 def _squashed_commit(checkout: WorkingTree) -> str:

@@ -33,7 +33,7 @@ from synapse_git.history.storage import file_owners, makers, turns
 from synapse_git.history.storage.file_owners import EXISTS, Content, Owned, Ownership
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
-from synapse_git.repo import git, uncommitted
+from synapse_git.repo import ancestry, commit_lists, git, uncommitted
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _PERSONS: Writers = frozenset({PERSON})
@@ -207,8 +207,8 @@ class GitReturns:
     def _is_uncommitted(self, commit: str, draft: Draft) -> bool:
         """Has a reset just taken ``commit`` off the branch?"""
         tips = [self._old_head, *self.head_path.reset_commits(draft.cause.began)]
-        listing = ["rev-list", "--ignore-missing", *filter(None, tips), "--not", "HEAD", "--"]
-        return commit.encode() in uncommitted.ask(self._tree.root, listing).split()
+        taken_off = commit_lists.ids(git.offline(self._tree.root), *filter(None, tips), "^HEAD", missing="skip")
+        return commit in taken_off
 
     @cached_property
     def _has_left_files_behind(self) -> bool:
@@ -218,7 +218,7 @@ class GitReturns:
         """
         if not self._head or not self.head_path.has_bypassed_files(self._head):
             return False
-        return bool(uncommitted.ask(self._tree.root, ["rev-list", "-1", self._head, f"^{self._old_head}", "--"]))
+        return not ancestry.contains(git.offline(self._tree.root), self._old_head, self._head)
 
     @cached_property
     def _has_old_head(self) -> bool:

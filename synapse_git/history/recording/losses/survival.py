@@ -17,7 +17,7 @@ from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Commit, read_commit
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.file_owners import content_of
-from synapse_git.repo import git, uncommitted
+from synapse_git.repo import commit_lists, git, ref_lists
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 _MAX_COMMITS = 30
@@ -150,13 +150,12 @@ class Survival:
     @cached_property
     def _recent(self) -> list[Commit]:
         """The commits that HEAD has gained, and the tips of the most recent branches."""
-        root, limit = self._tree.root, _MAX_COMMITS
-        tips = ["for-each-ref", f"--count={limit}", "--sort=-committerdate", "--format=%(objectname)"]
-        listed = uncommitted.ask(root, [*tips, "refs/heads", "refs/remotes"])
+        repository = git.offline(self._tree.root)
+        commits = ref_lists.newest_tips(repository, _MAX_COMMITS)
         if self._head and self._old_head and self._head != self._old_head:
-            gained = ["rev-list", "--ignore-missing", f"--max-count={limit}", self._head, f"^{self._old_head}", "--"]
-            listed += uncommitted.ask(root, gained)
-        return [self._read(commit) for commit in dict.fromkeys(listed.decode("ascii").split())]
+            gained = (self._head, f"^{self._old_head}")
+            commits += commit_lists.ids(repository, *gained, limit=_MAX_COMMITS, missing="skip")
+        return [self._read(commit) for commit in dict.fromkeys(commits)]
 
     def _read(self, name: str) -> Commit:
         commit = read_commit(self._tree.objects, name)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from synapse_git.repo import ref_lists
 from synapse_hub.guard.shell.files.programs import git_verb
 from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.output import checkout_state
 
 _TEXT_FILTERS = ("grep", "egrep", "awk", "cut", "sed", "tr", "sort", "uniq", "head", "tail", "xargs", "read", "echo")
 # A pattern that cannot match without the word: it has no alternative, and no open bracket expression.
@@ -27,7 +27,7 @@ def feeds(command: Command, earlier: Sequence[Command]) -> bool:
 def possible(root: str) -> set[str]:
     """Name the branches whose line may have that word after a fetch. Raises: CheckoutError."""
     names = set()
-    for branch in checkout_state.branches(root, {}, tracks=False, order="refname"):
+    for branch in ref_lists.shown_branches(root, {}, tracks=False, order="refname"):
         if branch.upstream or any("gone" in field for field in branch):
             names.add(branch.name)
     return names

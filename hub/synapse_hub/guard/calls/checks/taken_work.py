@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Mapping
 from functools import partial
 
 from synapse_git.base import processes
-from synapse_git.repo import git, refs
+from synapse_git.repo import commit_lists, ref_lists, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import (
     DroppedCommits,
@@ -90,12 +90,7 @@ class _WatchedCommits:
         return taken
 
     def _tips(self) -> dict[str, str]:
-        listed = git.output(self._common_dir, "for-each-ref", "--format=%(objectname) %(refname)", self._folder)
-        tips = {}
-        for line in listed.splitlines():
-            commit, _, ref = line.partition(" ")
-            tips[ref] = commit
-        return tips
+        return ref_lists.tips(self._common_dir, self._folder)
 
     def _unreachable(self) -> set[str]:
         if self._is_remote:
@@ -104,8 +99,7 @@ class _WatchedCommits:
         return self._among(*self._commits, "--not", "--branches", "--exclude=refs/*", "--all")
 
     def _among(self, *revisions: str) -> set[str]:
-        listed = git.output(self._common_dir, "rev-list", "--ignore-missing", *revisions, "--")
-        return self._commits.intersection(listed.split())
+        return self._commits.intersection(commit_lists.ids(self._common_dir, *revisions, missing="skip"))
 
 
 def _dropped_entries(common_dir: str, before: Collection[str]) -> set[str]:

@@ -10,7 +10,7 @@ from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.work.checkout_work import names_of
 from synapse_git.history.lines.writers import YOU
-from synapse_git.repo import git, project_hooks, refs
+from synapse_git.repo import commit_lists, project_hooks, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
@@ -33,7 +33,7 @@ def explain(guard: Guard, run: HookRun, intent: Intent) -> None:
 
 def _is_unpushed(here: Checkout) -> bool:
     """The call's exit status would not tell, since agents pipe Git's output."""
-    return bool(git.output(here.root, "rev-list", "-1", "HEAD", "--not", "--remotes", "--"))
+    return not commit_lists.is_empty(here.root, "HEAD", "--not", "--remotes")
 
 
 def _describe_drafts(scene: Scene, here: Checkout) -> str:

@@ -18,9 +18,10 @@ from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import dropped_commits
-from synapse_git.merging.dropped_commits import Commit, Remains
-from synapse_git.repo import git, refs
+from synapse_git.merging.dropped_commits import Remains
+from synapse_git.repo import ref_lists, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.commit_lists import Commit
 from synapse_git.views import lost_commits
 from synapse_git.views.lost_commits import LostCommits
 from synapse_hub.guard.calls.intent import branch_movers
@@ -89,7 +90,7 @@ class MovedBranches:
             if here.common_dir not in found:
                 tips, stash = branch_logs.tips(here.common_dir), refs.stash(here.common_dir)
                 published = _published(here, intent, tips)
-                tags = branch_logs.tags(here.root) if branch_movers.may_move_tags(intent) else {}
+                tags = ref_lists.tags(here.root) if branch_movers.may_move_tags(intent) else {}
                 found[here.common_dir] = BranchTips(
                     here, intent, tips, stash, call.stakes, time.time(), published=published, tags=tags
                 )
@@ -123,7 +124,7 @@ class MovedBranches:
     def _check_tags(self, scene: Scene, before: BranchTips, tips: Mapping[str, str]) -> None:
         """Report each deleted or replaced tag that was the last ref with somebody else's work."""
         home = before.home
-        tags = branch_logs.tags(home.root)
+        tags = ref_lists.tags(home.root)
         left = {tip: tag for tag, tip in before.tags.items() if tags.get(tag) != tip}
         if not left:
             return
@@ -217,7 +218,7 @@ def _published(here: Checkout, intent: Intent, branches: Iterable[str]) -> list[
     if not any(isinstance(effect, EndsPullRequest) for step in intent.steps for effect in step.effects):
         return []
     patterns = [f"refs/remotes/*/{branch}" for branch in branches]
-    return git.output(here.root, "for-each-ref", "--format=%(objectname)", *patterns).split()
+    return list(ref_lists.tips(here.root, *patterns).values())
 
 
 def _worktree_of(scene: Scene, home: Checkout, branch: str) -> Checkout | None:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import digests, texts
-from synapse_git.repo import git, git_config, guard_settings, refs
+from synapse_git.repo import commit_lists, git_config, guard_settings, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.scene import Guard
 
@@ -76,8 +76,7 @@ def _unheard(guard: Guard, agent: str, here: Checkout) -> Iterator[tuple[str, ag
 
 
 def _has_unpushed_commit(guard: Guard, agent: str, here: Checkout) -> bool:
-    listing = ("rev-list", f"--max-count={_MAX_COMMITS}", "HEAD", "--not", "--remotes", "--")
-    for commit in git.output(here.root, *listing, ok=(0, 128)).split():
+    for commit in commit_lists.ids(here.root, "HEAD", "--not", "--remotes", limit=_MAX_COMMITS, missing="empty"):
         maker = guard.authorship.author(here, "commit", commit).agent
         if maker and agent_names.related(maker, agent):
             return True

@@ -15,7 +15,7 @@ from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.store import Stored
-from synapse_git.repo import checkout, git, refs
+from synapse_git.repo import checkout, commit_lists, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.notices import commit_loss_reports, line_notices, loss_wording
 from synapse_hub.guard.claims import after_undo, move_notices
@@ -166,7 +166,7 @@ def _committed(guard: Guard, here: Checkout, notice: kinds.Committed) -> str:
 
 def _is_on_branch(here: Checkout, commit: str) -> bool:
     """Does HEAD have ``commit``, or a copy that a rebase has made of it?"""
-    return not git.output(here.root, "rev-list", "--cherry-pick", "--left-only", "-1", f"{commit}...HEAD", ok=(0, 128))
+    return commit_lists.is_empty(here.root, *commit_lists.not_copied(commit, "HEAD"), missing="empty")
 
 
 def _commit_has_lines(guard: Guard, here: Checkout, notice: kinds.Committed, spelled: str) -> bool:

@@ -9,10 +9,11 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from synapse_git.merging import dropped_commits, merged_branches
-from synapse_git.merging.dropped_commits import Commit, Remains
+from synapse_git.merging.dropped_commits import Remains
 from synapse_git.repo import git, operations, refs
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.commit_lists import Commit
 from synapse_hub.guard.rules.branches import rev_lists
 from synapse_hub.guard.rules.head import commit_owners, named_commits, unbranched_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from synapse_git.repo import git, mainlines, remotes
+from synapse_git.repo import ancestry, git, mainlines, remotes
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.branches import rev_lists
 from synapse_hub.guard.rules.commands.own_commands import COMMIT
 from synapse_hub.guard.rules.model.facts import PushedAmend
 from synapse_hub.guard.rules.model.owners import OWN
@@ -33,7 +32,7 @@ def find(scene: Scene, here: Checkout) -> Iterator[PushedAmend]:
     upstream = remotes.upstream(here.common_dir, line.current)
     if upstream is None or upstream.name != line.current or not git.commit_id(here.root, upstream.ref):
         return
-    if rev_lists.commits(here, commit, "--not", upstream.ref):
+    if not ancestry.contains(here.root, upstream.ref, commit):
         return
     makers = [scene.maker(here, "commit", original) for original in scene.authorship.originals(here, [commit])]
     later = [effect for step in scene.later_steps() for effect in step.effects]

@@ -2,29 +2,22 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from synapse_git.merging import merged_branches
-from synapse_git.repo import git
+from synapse_git.repo import commit_lists, commit_logs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.line_refs import LineRefs
-from synapse_hub.guard.rules.model.scene import listed_paths
 
 MAX_COMMITS = 1000
 
 
-def commits(here: Checkout, *revisions: str) -> list[str]:
-    return git.output(here.root, "rev-list", f"--max-count={MAX_COMMITS}", *revisions, "--").split()
+def commits(here: Checkout, *revisions: str, missing: Literal["raise", "skip"] = "raise") -> list[str]:
+    return commit_lists.ids(here.root, *revisions, limit=MAX_COMMITS, missing=missing)
 
 
-def files_of(here: Checkout, *revisions: str) -> set[str]:
-    options = (
-        "--name-only",
-        "-z",
-        "--format=",
-        "--no-renames",
-        "--no-show-signature",
-        f"--max-count={MAX_COMMITS}",
-    )
-    return set(listed_paths(here.root, "log", *options, *revisions, "--")) - {""}
+def files_of(here: Checkout, *revisions: str, ancestors: bool = True) -> set[str]:
+    return set(commit_logs.paths(here.root, *revisions, limit=MAX_COMMITS, ancestors=ancestors))
 
 
 def integration_tips(line: LineRefs, besides: str, *more: str) -> list[str]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise, takewhile
 
 from synapse_git.merging import dropped_commits, merged_branches
-from synapse_git.repo import git, refs
+from synapse_git.repo import commit_lists, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import Action
 from synapse_hub.guard.rules.head import commit_owners, named_commits
@@ -49,7 +49,7 @@ def left_behind(scene: Scene, here: Checkout, target: str = "") -> Iterator[Fact
     made = [entry.commit for entry in log if entry.commit in alone and Action.parse(entry.message).commits]
     if not made:
         return
-    commits = dropped_commits.listed(here.root, "--no-walk", *made)
+    commits = dropped_commits.listed(here.root, *made, ancestors=False)
     holders = [*scene.refs(here).holders(), *filter(None, [target])]
     owners = commit_owners.of_dropped(scene, here, "", commits, holders)
     makers = {commit: named_commits.best_protected(found) for commit, found in owners.items()}
@@ -67,6 +67,4 @@ def _is_by_hand(message: str) -> bool:
 
 def _on_no_ref(scene: Scene, here: Checkout, *besides: str) -> set[str]:
     kept = [*scene.refs(here).holders(), *besides]
-    return set(
-        git.output(here.root, "rev-list", f"--max-count={_MAX_LOG_ENTRIES}", "HEAD", "--not", *kept, "--").split()
-    )
+    return set(commit_lists.ids(here.root, "HEAD", "--not", *kept, limit=_MAX_LOG_ENTRIES))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 
-from synapse_git.repo import git, refs, remotes
+from synapse_git.repo import ancestry, commit_lists, git, ref_lists, refs, remotes
 
 
 class PresentRefs:
@@ -16,6 +16,9 @@ class PresentRefs:
         self.head = refs.head(git_dir)
         self._commit_id = cache(git.commit_id)
         self._output = cache(git.output)
+        self._merge_base = cache(ancestry.merge_base)
+        self._ids = cache(commit_lists.ids)
+        self._push_ref = cache(ref_lists.push_ref)
 
     def commit(self, revision: str) -> str:
         """The commit that ``revision`` names, '' if there is none."""
@@ -25,15 +28,17 @@ class PresentRefs:
 
     def full_name(self, revision: str) -> str:
         """The ref behind a name such as ``@{-1}`` or ``main@{upstream}``, '' if there is none."""
-        name = self._ask("rev-parse", "--verify", "--quiet", "--symbolic-full-name", revision)
+        name = self._output(
+            self.root, "rev-parse", "--verify", "--quiet", "--symbolic-full-name", revision, ok=(0, 1, 128)
+        )
         return name if name.startswith("refs/") else ""
 
     def merge_base(self, ours: str, theirs: str) -> str:
-        return self._ask("merge-base", ours, theirs)
+        return self._merge_base(self.root, ours, theirs, missing="empty")
 
     def listed(self, *revisions: str) -> list[str]:
         """The commits that ``git cherry-pick`` would take for these revisions and ranges."""
-        return self._ask("rev-list", "--no-walk", "--end-of-options", *revisions, "--").split()
+        return list(self._ids(self.root, *revisions, untrusted=True, ancestors=False, missing="empty"))
 
     def fetched_ref(self, branch: str) -> str:
         """The remote branch from which a switch would create ``branch``. It need not exist."""
@@ -44,7 +49,4 @@ class PresentRefs:
 
     def push_ref(self, branch: str) -> str:
         """The remote branch to which a bare ``git push`` sends ``branch``, '' if Git's settings name none."""
-        return self._ask("for-each-ref", "--count=1", "--format=%(push)", f"refs/heads/{branch or 'HEAD'}")
-
-    def _ask(self, *arguments: str) -> str:
-        return self._output(self.root, *arguments, ok=(0, 1, 128))
+        return self._push_ref(self.root, branch or "HEAD")
