@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from synapse_git.base import digests
-from synapse_git.repo import commit_lists, ref_lists, refs
+from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 
 # These add or delete a ref while HEAD stays. Listing the refs takes a process, which other calls are spared.
@@ -42,6 +42,8 @@ class StartPoint(NamedTuple):
             return True
         if not self.branch or not self.tip:
             return False
+        from synapse_git.repo import commit_lists  # `claim` starts sooner without it
+
         return not commit_lists.is_empty(self.common_dir, self.tip, f"^refs/heads/{self.branch}", missing="skip")
 
 
@@ -55,6 +57,8 @@ def _read(common_dir: str, git_dir: str, *, lists_refs: bool) -> StartPoint:
     newest_stash = next(iter(refs.stash(common_dir)), "")
     ref_names = ""
     if lists_refs:
+        from synapse_git.repo import ref_lists  # `claim` starts sooner without it
+
         names = "\n".join(ref_lists.tips(common_dir, "refs/heads", "refs/tags"))
         ref_names = digests.of("sha256", os.fsencode(names)).hex()
     return StartPoint(common_dir, refs.branch(git_dir), refs.head(git_dir), newest_stash, git_dir, ref_names)
