@@ -34,9 +34,7 @@ def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target, en
         return "it began as a copy of a pull request"
     for move in beginning:
         unmerged = f"{main.commit}..{move.commit}"
-        is_fetched = bool(_FETCHED.match(move.message)) and not ancestry.contains(
-            here.common_dir, main.commit, move.commit, if_missing=True
-        )
+        is_fetched = bool(_FETCHED.match(move.message)) and not _is_on_main(here, main, move.commit)
         # A colleague's commits that are on a remote branch are the lower part of a stack.
         if is_fetched or pushed_commits.by_others(here, env, unmerged, "--not", "--remotes"):
             return "it began as a copy of a fetched branch or pull request"
@@ -55,3 +53,7 @@ def _was_taken_from(common_dir: str, beginning: Sequence[RefMove], source: remot
     oldest = f"{source.ref}@{{{len(log)}}}" if log else source.ref
     fetched.update(git.output(common_dir, "rev-parse", "--quiet", "--verify", oldest, ok=(0, 1, 128)).split())
     return any(move.commit in fetched for move in beginning)
+
+
+def _is_on_main(here: Checkout, main: Branch, commit: str) -> bool:
+    return ancestry.contains(here.common_dir, main.commit, commit, if_missing=True)
