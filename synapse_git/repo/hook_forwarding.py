@@ -5,10 +5,10 @@ from __future__ import annotations
 import errno
 import os
 import shlex
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from synapse_git.base import files
-from synapse_git.repo import git
+from synapse_git.repo import git, project_hooks
 
 
 def hooks_directory(root: str, env: Mapping[str, str]) -> str:
@@ -20,7 +20,7 @@ def hooks_directory(root: str, env: Mapping[str, str]) -> str:
 def write(root: str, env: Mapping[str, str], folder: str, *, without: Collection[str]) -> None:
     """Create ``folder``, with scripts that run the hooks of the checkout at ``root``.
 
-    Lead Git there with `with_settings`. Raises: CheckoutError, OSError.
+    Lead Git there with `redirected`. Raises: CheckoutError, OSError.
     """
     original = hooks_directory(root, env)
     os.mkdir(folder, 0o700)
@@ -37,12 +37,25 @@ def write(root: str, env: Mapping[str, str], folder: str, *, without: Collection
             raise OSError(errno.EACCES, "programs cannot run there", folder)
 
 
+def redirected(git_dir: str, env: Mapping[str, str], folder: str, *, without: Collection[str]) -> dict[str, str]:
+    """Return an environment in which Git runs the scripts in ``folder``, and skips the configured hooks ``without``.
+
+    Raises: CheckoutError.
+    """
+    return _extended(env, [("core.hooksPath", folder), *project_hooks.settings_to_skip(git_dir, without)])
+
+
 def with_settings(env: Mapping[str, str], settings: Mapping[str, str]) -> dict[str, str]:
     """Add Git settings to an environment, after those that it has."""
+    return _extended(env, settings.items())
+
+
+def _extended(env: Mapping[str, str], settings: Iterable[tuple[str, str]]) -> dict[str, str]:
     extended, count = dict(env), _setting_count(env)
-    for number, (key, value) in enumerate(settings.items(), count):
-        extended |= {f"GIT_CONFIG_KEY_{number}": key, f"GIT_CONFIG_VALUE_{number}": value}
-    return extended | {"GIT_CONFIG_COUNT": str(count + len(settings))}
+    for key, value in settings:
+        extended |= {f"GIT_CONFIG_KEY_{count}": key, f"GIT_CONFIG_VALUE_{count}": value}
+        count += 1
+    return extended | {"GIT_CONFIG_COUNT": str(count)}
 
 
 def _setting_count(env: Mapping[str, str]) -> int:

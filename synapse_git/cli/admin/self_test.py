@@ -16,14 +16,14 @@ from synapse_git.base.constants import MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common.command import run_program
 from synapse_git.cli.common.context import Context
-from synapse_git.repo import checkout, git
+from synapse_git.repo import checkout, git, no_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
 
 _TERMINATED = 143
 _REMOVED_S = 2.0
 # The project's own hooks would install packages and the like.
-_WITHOUT_HOOKS = ("-c", "core.hooksPath=/dev/null", "-c", "core.fsmonitor=false")
+_WITHOUT_HOOKS = (*no_hooks.OPTIONS, "-c", "core.fsmonitor=false")
 _COMMIT = (
     *("-c", "user.name=synapse-git doctor", "-c", "user.email=doctor@example.invalid"),
     *("-c", "commit.gpgSign=false", "-c", "core.editor=true", "-c", "core.fsmonitor=false"),

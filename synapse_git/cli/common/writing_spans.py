@@ -9,15 +9,14 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common.context import Context
 from synapse_git.history.attribution import command_spans
 from synapse_git.history.storage import location
-from synapse_git.repo import checkout, git_config, project_hooks
+from synapse_git.repo import checkout, project_hooks
 from synapse_git.repo.checkout import Checkout
 
 
 def of_commit(context: Context, root: str) -> AbstractContextManager[None]:
     """Announce a commit in the worktree at ``root``. Without hooks it writes no file. Raises: CheckoutError."""
     here = context.checkout if root == context.checkout.root else checkout.find(root, context.env)
-    has_configured_hooks = any(entry.key.startswith("hook.") for entry in git_config.cached(here.git_dir).entries)
-    if has_configured_hooks or project_hooks.active(here):
+    if project_hooks.configured(here.git_dir) or project_hooks.active(here):
         return _announced(context, here, "commit")
     return nullcontext()
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import NamedTuple
 
 from synapse_git.base import texts
@@ -68,6 +69,21 @@ def message_options(messages: Sequence[str], file: str | None, directory: str) -
     return ANY_MESSAGE
 
 
+@contextmanager
+def rereadable(options: Sequence[str]) -> Iterator[Sequence[str]]:
+    """Give options of `git commit` that can be used twice: a message on standard input is kept in a file."""
+    others = [option for option in options if option not in ("--file=-", "--file=/dev/stdin")]
+    if len(others) == len(options):
+        yield options
+        return
+    import tempfile  # most commits start sooner without it
+
+    with tempfile.NamedTemporaryFile(prefix="synapse-git-message-") as file:
+        file.write(sys.stdin.buffer.read())
+        file.flush()
+        yield [f"--file={file.name}", *others]
+
+
 def read_message(options: Sequence[str]) -> tuple[str, list[str]]:
     """Read the message that these options of `git commit` give; '' if they give none. Raises: UsageError.
 
@@ -88,11 +104,8 @@ def read_message(options: Sequence[str]) -> tuple[str, list[str]]:
 
 def _read(path: str) -> str:
     try:
-        if path == "-":
-            content = sys.stdin.buffer.read(_MAX_MESSAGE_BYTES + 1)
-        else:
-            with open(path, "rb") as file:
-                content = file.read(_MAX_MESSAGE_BYTES + 1)
+        with open(path, "rb") as file:
+            content = file.read(_MAX_MESSAGE_BYTES + 1)
     except OSError as error:
         raise UsageError(f"the message in {texts.said(path)} cannot be read: {error.strerror}") from None
     if len(content) > _MAX_MESSAGE_BYTES or b"\0" in content:

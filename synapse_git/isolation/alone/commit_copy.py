@@ -38,6 +38,11 @@ def _contents(root: str, prefix: str, commit: str, stack: ExitStack) -> Iterator
     git_dir = checkout.at(root)
     tree = WorkingTree(root, git_dir, stack.enter_context(closing(GitObjects(checkout.shared(git_dir)))))
     yield Content(tree, prefix, commit, (), differences.of_commits(root, "HEAD", commit))
+    yield from submodules(tree, prefix, commit, stack)
+
+
+def submodules(tree: WorkingTree, prefix: str, commit: str, stack: ExitStack) -> Iterator[Content]:
+    """List the checked-out submodules as ``commit``, which may be a tree, has them. They stay open with ``stack``."""
     for path in tree.submodules():
         entry = tree.objects.entry(commit, path)
         if entry and entry.mode == GITLINK:

@@ -20,13 +20,12 @@ from synapse_git.isolation.alone import own_changes, own_repository
 from synapse_git.isolation.alone.own_changes import Change
 from synapse_git.isolation.environment.ignored_files import is_within
 from synapse_git.isolation.files import mirror
-from synapse_git.repo import git, refs
+from synapse_git.repo import git, no_hooks, refs
 
 _VERSION = 1
 # Filters may have large files to convert.
 _TIMEOUT_S = 3600.0
 _SETTINGS = (
-    f"core.hooksPath={os.devnull}",
     "core.splitIndex=false",
     "core.ignoreStat=false",
     "core.untrackedCache=true",
@@ -180,7 +179,7 @@ class CopiedTree:
             return question.result()
 
     def _options(self) -> list[str]:
-        return [word for setting in _SETTINGS for word in ("-c", setting)]
+        return [*no_hooks.OPTIONS, *(word for setting in _SETTINGS for word in ("-c", setting))]
 
     def _variables(self) -> dict[str, str]:
         return {"GIT_DIR": self._original.git_dir, "GIT_WORK_TREE": self.root, "GIT_INDEX_FILE": self._index_file}

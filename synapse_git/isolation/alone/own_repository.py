@@ -23,13 +23,12 @@ def write(original: WorkingTree, root: str, head: str) -> None:
     """All but the index. ``head``: the commit, '' for none. Raises: CheckoutError, OSError."""
     git_dir, common_dir = f"{root}/.git", original.common_dir
     branch = refs.branch(original.git_dir) if head == refs.head(original.git_dir) else ""
-    listed = git.output(
-        original.root, "for-each-ref", "--format=%(objectname) %(refname)", "refs/heads", "refs/tags", "refs/remotes"
-    )
+    packed, symbolic = _refs(original)
     contents = {
         "HEAD": f"ref: refs/heads/{branch}\n" if branch else f"{head}\n",
         "config": _configuration(original),
-        "packed-refs": listed and f"{listed}\n",
+        "packed-refs": packed,
+        **symbolic,
         "objects/info/alternates": f"{common_dir}/objects\n",
         **({f"refs/heads/{branch}": f"{head}\n"} if branch and head else {}),
     }
@@ -47,6 +46,21 @@ def write(original: WorkingTree, root: str, head: str) -> None:
 def put_index(root: str, index_file: str) -> None:
     """Raises: OSError."""
     mirror.copy_file(index_file, f"{root}/.git/index")
+
+
+def _refs(original: WorkingTree) -> tuple[str, dict[str, str]]:
+    """Return the text of ``packed-refs``, and the file of each symbolic ref, such as ``origin/HEAD``."""
+    fields = "--format=%(objectname) %(refname) %(symref)"
+    listed = git.output(original.root, "for-each-ref", fields, "refs/heads", "refs/tags", "refs/remotes")
+    packed, symbolic = [], {}
+    for line in filter(None, listed.split("\n")):
+        commit, _, names = line.partition(" ")
+        name, _, target = names.partition(" ")
+        if target:
+            symbolic[name] = f"ref: {target}\n"
+        else:
+            packed.append(f"{commit} {name}\n")
+    return "".join(packed), symbolic
 
 
 def _configuration(original: WorkingTree) -> str:

@@ -1,4 +1,4 @@
-"""Run the pre-commit hook of a partial commit in the private copy, and take over its fixes.
+"""Run the pre-commit hook in the private copy, and take over its fixes.
 
 In the checkout, hook managers would hide the other writers' lines meanwhile. Some put them back in the wrong place.
 """
@@ -31,7 +31,7 @@ _IDENTITY = re.compile(r"(.*) <(.*)> (.*)")
 def run(
     here: Checkout, commit: StagedCommit, progress: AbstractContextManager[Progress], say: Callable[[str], None]
 ) -> HookResult | None:
-    """Run the hook. None if it still has to run in the checkout. ``say`` shows a note.
+    """Run the hook. Its verdict is final. None if no copy can be made. ``say`` shows a note.
 
     Only for the main thread. Raises: CheckoutError.
     """
@@ -48,41 +48,37 @@ def run(
         except OSError as error:
             detail = f"the private copy for the pre-commit hook cannot be used: {error}"
             raise CheckoutError(f"{detail}. Nothing was committed. Try again") from error
-    return result and result._replace(later_hooks_stash=_do_later_hooks_stash(here))
+    return result._replace(later_hooks_stash=any(project_hooks.always_stashes(here, name) for name in _LATER_HOOKS))
 
 
-def _run_in(
-    copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *, may_repeat: bool = True
-) -> HookResult | None:
+def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *, may_repeat: bool = True) -> HookResult:
     status = _execute(copy.command, _variables_from_git(commit))
-    staged = copy.staged_entries()
+    all_staged = copy.staged_entries()
+    staged = {path: entry for path, entry in all_staged.items() if copy.may_commit(path)}
     fixes = copy.fixes(staged)
-    # A hook that fails for lack of build output may still write a report, which is no fix.
-    fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
     # A generator clears its output first, and a script may go on after its failure.
     if cleared := [fix.path for fix in fixes if fix.empties_file or (status and not fix.after)]:
-        say(f"the pre-commit hook has emptied or deleted {_listed(cleared)} in a private copy, so it runs again here")
-        return None
-    if status and not (fixed_parts and may_repeat):
-        say("the pre-commit hook has failed in a private copy. It may need build output, so it runs again here")
-        return None
+        return HookResult(status or 1, cleared=cleared, left_out=copy.left_out())
+    # A hook that fails may still write a report, which is no fix.
+    if status and not any(fix.before for fix in fixes):
+        return HookResult(status, left_out=copy.left_out())
     merged = write_back.apply(commit, fixes, staged)
     if status:
-        if written := [fix.path for fix in merged if fix.is_written]:
-            return HookResult(status, written)
+        written = [fix.path for fix in merged if fix.is_written]
+        fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
+        if written or not fixed_parts or not may_repeat:
+            return HookResult(status, written, left_out=copy.left_out())
         # The checkout cannot take these fixes, so each repeat of the command would fail in the same way.
         say("the pre-commit hook runs again, with its fixes staged")
         copy.stage(fixed_parts - copy.unstaged)
         return _run_in(copy, commit, say, may_repeat=False)
     if incomplete := [fix.path for fix in merged if not fix.is_complete]:
         say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
+    if dropped := sorted(all_staged.keys() - staged.keys()):
+        say(f"what the hook has staged of {_listed(dropped)} stays out of the commit")
     copy.stage_in_commit(staged)
-    # The hook's own files may have had others' lines in the copy, so the usual checks stay on for those.
-    return HookResult(0, sorted(staged.keys() - copy.unstaged))
-
-
-def _do_later_hooks_stash(here: Checkout) -> bool:
-    return any(project_hooks.always_stashes(project_hooks.script_for(here, name)) for name in _LATER_HOOKS)
+    copy.git_dir_files.copy_back()
+    return HookResult(0, sorted(staged))
 
 
 def _variables_from_git(commit: StagedCommit) -> dict[str, str]:

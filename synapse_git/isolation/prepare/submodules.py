@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from synapse_git.isolation.files import mirror
 from synapse_git.isolation.prepare import staging
-from synapse_git.repo import git
+from synapse_git.repo import git, no_hooks
 
 _GITLINK = "160000"
 # Filters may have large files to fetch.
@@ -74,4 +74,4 @@ def _git(directory: str, *arguments: str) -> None:
     """It never asks for a password."""
     env = git.scrubbed(os.environ) | {"GIT_TERMINAL_PROMPT": "0"}
     with git.deadline(_TIMEOUT_S):
-        git.run(["-C", directory, "-c", f"core.hooksPath={os.devnull}", *arguments], env)
+        git.run(["-C", directory, *no_hooks.OPTIONS, *arguments], env)

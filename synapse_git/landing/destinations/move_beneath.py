@@ -24,15 +24,16 @@ from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages import work_merges
 from synapse_git.landing.stages.work_merges import BeingWritten, Replacement, Unmergeable
-from synapse_git.repo import operations
+from synapse_git.repo import no_hooks, operations
 
 _LOCK_PATIENCE_S = 30.0
 _ATTEMPTS = 3
 _RETRY_S = 0.2
 
-_CHECK_OUT = """
+_WITHOUT_HOOKS = " ".join(no_hooks.OPTIONS)
+_CHECK_OUT = f"""
 export GIT_INDEX_FILE="$index"
-git -c core.hooksPath=/dev/null read-tree -m -u --no-recurse-submodules "$old" "$new"
+git {_WITHOUT_HOOKS} read-tree -m -u --no-recurse-submodules "$old" "$new"
 """
 # Unlike `verify-commit`, a merge asks for marginal trust by default.
 _VERIFY = """
@@ -40,8 +41,8 @@ _VERIFY = """
 git -c gpg.minTrustLevel="$(git config --default marginal gpg.minTrustLevel)" verify-commit "$tip"
 """
 # `git hook run` needs Git 2.36.
-_AFTER_MOVE = """
-git -c core.hooksPath=/dev/null update-ref ORIG_HEAD "$old"
+_AFTER_MOVE = f"""
+git {_WITHOUT_HOOKS} update-ref ORIG_HEAD "$old"
 hook=$(git rev-parse --path-format=absolute --git-path hooks/post-merge)
 if git --list-cmds=builtins | grep -qx hook; then
     git hook run --ignore-missing post-merge -- 0

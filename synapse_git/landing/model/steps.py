@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import subprocess
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import IO, NamedTuple
 
 from synapse_git.base import texts
@@ -47,6 +47,10 @@ class Steps:
     def with_settings(self, settings: Mapping[str, str]) -> Steps:
         """Steps whose Git has these settings too."""
         return Steps(hook_forwarding.with_settings(self.env, settings), self._lock)
+
+    def with_hooks(self, git_dir: str, folder: str, *, without: Collection[str]) -> Steps:
+        """Steps whose Git takes its hooks from ``folder``. See `hook_forwarding.redirected`."""
+        return Steps(hook_forwarding.redirected(git_dir, self.env, folder, without=without), self._lock)
 
     def run(self, directory: str, script: str, **variables: str) -> Done:
         """Run ``script`` with these shell variables, which are never parsed as code.

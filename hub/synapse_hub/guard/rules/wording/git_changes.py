@@ -37,10 +37,7 @@ def explain(change: GitChange, harms: Sequence[Harm], reader: Reader) -> Explana
     explanation = _reason(change, holders, held, reader)
     details = [*explanation.details, *_earlier_tasks(change.work, holders)]
     if restaged := [repo_paths.show(path) for path in dict.fromkeys([*held, *holders]) if path in context.by_hook]:
-        details.append(
-            f"The project's pre-commit hook has staged {texts.few(restaged)}, and would do so again. "
-            "Run the hook's checks yourself, and add --no-verify."
-        )
+        details.append(f"The project's pre-commit hook has staged {texts.few(restaged)}, and would do so again.")
     notes = []
     if change.problem and context.by_agent:
         notes.append("Only the user can override this.")
@@ -77,12 +74,12 @@ def question(change: GitChange, harms: Sequence[Harm], *, names_way_out: bool) -
     at_stake = f"git {context.operation.name} {_would_include(holders)}"
     if context.operation.way_out or not names_way_out:
         return at_stake
-    if _advises_own_lines(work, holders):
+    if _advises_own_lines(work, holders) or not set(context.by_hook).isdisjoint(holders):
         way = commit_lines(work.place, work.options, work.limits)
         if lacking := ", ".join(git_only_options(work.options)):
             return f"{at_stake}\nIf you decline, the agent can commit its part, without {lacking}:  {way}"
     else:
-        way = _commit_without([*holders], _retry_without(holders, context))
+        way = _commit_without([*holders], context)
     return f"{at_stake}\nIf you decline, the agent can still commit its part:  {way}" if way else at_stake
 
 
@@ -153,13 +150,14 @@ def _to_commit_own(change: GitChange, holders: Holders, held: Collection[str]) -
         return [advice.commit_in_order(work)]
     is_only_lines = not change.problem or _lines_say_it_all(change.problem, held, holders)
     has_free_others = not set(held).issuperset(holders)
-    if _advises_own_lines(work, holders) and (is_only_lines or has_free_others):
+    # `synapse-git commit` repeats such a hook in a private copy, which has nobody else's changes.
+    is_staged_by_hook = not set(context.by_hook).isdisjoint([*held, *holders])
+    if is_staged_by_hook or (_advises_own_lines(work, holders) and (is_only_lines or has_free_others)):
         return [advice.commit_own_lines(work)]
-    retry = _retry_without([*held, *holders], context)
     if has_free_others:
-        return _only_own([*dict.fromkeys([*held, *holders])], retry)
+        return _only_own([*dict.fromkeys([*held, *holders])], context)
     if change.problem.get("conflicts") and context.index_file:
-        return [_without_them(held, change.problem, retry)]
+        return [_without_them(held, change.problem, context)]
     return []
 
 
@@ -178,13 +176,6 @@ def _left_over(holders: Holders) -> dict[str, list[str]]:
             for owner in owners:
                 files.setdefault(owner.name, []).append(path)
     return files
-
-
-def _retry_without(left_out: Collection[str], change: ChangeContext) -> ChangeContext:
-    """The commit to advise. It skips a hook that would stage one of ``left_out`` again."""
-    if set(change.by_hook).isdisjoint(left_out):
-        return change
-    return change._replace(options=change.options._replace(flags=(*change.options.flags, "--no-verify")))
 
 
 def _for_reader(problem: Mapping[str, Any], change: ChangeContext) -> dict[str, Any]:
@@ -277,7 +268,7 @@ def _commit_by_path(git: str, pathspecs: str, change: ChangeContext) -> str:
     """
     command = f"{git_commit(git, change.options)} {pathspecs}"
     skips_hook = "--no-verify" in change.options.flags or "-n" in change.options.flags
-    if change.here and not skips_hook and "pre-commit" in project_hooks.active(change.here):
+    if change.here and not skips_hook and project_hooks.exists(change.here, "pre-commit"):
         return f"{command} && {git} reset --quiet {pathspecs}"
     return command
 

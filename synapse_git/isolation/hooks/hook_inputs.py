@@ -1,0 +1,138 @@
+"""Choose the files outside the commit that a hook may read: the person's untracked files, and build output."""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.base import files
+from synapse_git.changes.commit.committing import StagedCommit
+from synapse_git.changes.plumbing import index
+from synapse_git.history.storage import selection
+from synapse_git.isolation.environment import foreign_output, ignored_files
+from synapse_git.isolation.environment.ignored_files import Environment
+from synapse_git.languages import parsers
+
+# Tools take such files as settings, although they are code: `.prettierrc.js`, `eslint.config.mjs`.
+_TOOL_SETTINGS = re.compile(r"\..*|.*\.config\.\w+")
+
+
+class _Size(NamedTuple):
+    entries: int
+    size_bytes: int
+
+
+# One file or folder may take half of each, so that a huge one leaves room for the others.
+_MOST_UNTRACKED = _Size(2_000, 50 << 20)
+_MOST_IGNORED = _Size(10_000, 200 << 20)
+
+
+class HookInputs:
+    """What the copy gets besides the commit. ``present``: the paths that it has already.
+
+    After `widen`, ``compiled`` lists the chosen files that were built from others' changes, for the caller to remove.
+    ``left_out`` lists the untracked files beyond the limit. Methods may raise `CheckoutError`.
+    """
+
+    def __init__(self, commit: StagedCommit, present: Collection[str]) -> None:
+        self.compiled: list[str] = []
+        self.left_out: list[str] = []
+        self._commit = commit
+        self._root = commit.work.tree.root
+        self._changed = commit.work.files()
+        self._present = present
+
+    def widen(self, environment: Environment) -> Environment:
+        """Add the files to those that every private copy has."""
+        carried = {*environment.carried}
+        untracked = [path for path in self._untracked() if not ignored_files.is_within(path, carried)]
+        settings = _within_limit(self._root, untracked, _MOST_UNTRACKED)
+        self.left_out = [path for path in untracked if path not in settings]
+
+        ignored = ignored_files.without_caches(environment.ignored - carried)
+        wanted = [path for path in ignored if not selection.is_compiled(path) and not selection.is_temporary(path)]
+        output = _within_limit(self._root, wanted, _MOST_IGNORED)
+        built = (file for inside in output.values() for file in inside)
+        self.compiled = self._compiled_from_others(file for file in built if file not in carried)
+
+        chosen = [*settings, *output]
+        folders = {path for path in chosen if os.path.isdir(f"{self._root}/{path}")}
+        return environment._replace(
+            dependencies=[*environment.dependencies, *sorted(folders)],
+            included=[*environment.included, *(path for path in chosen if path not in folders)],
+        )
+
+    def _untracked(self) -> Iterator[str]:
+        """List the files that the commit lacks. An agent's files and all code stay out: the commit must not need them."""
+        of_agents = set()
+        for file in self._changed:
+            if all(owner.agents and not owner.is_doubtful for owner in file.owners):
+                of_agents.add(index.argument(file.path))
+        listed = self._commit.private.git("ls-files", "-z", "--others", "--exclude-standard")
+        for path in os.fsdecode(listed).split("\0")[:-1]:
+            if path not in of_agents and path not in self._present and not _is_code(path):
+                yield path.rstrip("/")
+
+    def _compiled_from_others(self, built: Iterable[str]) -> list[str]:
+        """Select the files that are named after a source with others' changes, and were written since those began."""
+        changed_since: dict[str, float] = {}
+        for file in self._changed:
+            path = index.argument(file.path)
+            if file.others(self._commit.chosen) and not path.endswith(foreign_output.PROSE):
+                # The history may have recorded a change only after the build that followed it.
+                since = min(file.state.since, files.written_at(f"{self._root}/{path}", missing=file.state.since))
+                stem = os.path.splitext(os.path.basename(path))[0]
+                changed_since[stem] = min(since, changed_since.get(stem, since))
+        compiled = []
+        for path in built:
+            stems = changed_since.keys() & foreign_output.stems(os.path.basename(path))
+            if any(files.written_at(f"{self._root}/{path}") >= changed_since[stem] for stem in stems):
+                compiled.append(path)
+        return compiled
+
+
+def _is_code(path: str) -> bool:
+    is_data = parsers.language(path) in ("", "JSON", "TOML")
+    return not is_data and not _TOOL_SETTINGS.fullmatch(os.path.basename(path))
+
+
+def _within_limit(root: str, paths: Iterable[str], limit: _Size) -> dict[str, list[str]]:
+    """Select the files and whole folders that fit, those near the root first. Each comes with the files in it."""
+    chosen = {}
+    entries_left, bytes_left = limit
+    for path in sorted(paths, key=lambda path: (path.count("/"), path)):
+        if not entries_left:
+            break
+        room = _Size(min(entries_left, limit.entries // 2), min(bytes_left, limit.size_bytes // 2))
+        with suppress(OSError):  # a build may be replacing it
+            if measured := _measure(root, path, room):
+                chosen[path], size = measured
+                entries_left -= size.entries
+                bytes_left -= size.size_bytes
+    return chosen
+
+
+def _measure(root: str, top: str, room: _Size) -> tuple[list[str], _Size] | None:
+    """List the files at ``top``. None as soon as they exceed ``room``, or for another repository. Raises: OSError."""
+    found, waiting = [], [top]
+    entries, size_bytes = 1, 0
+    while waiting:
+        path = waiting.pop()
+        # A link at the top is copied as what it leads to.
+        status = os.stat(f"{root}/{path}", follow_symlinks=path == top)
+        if stat.S_ISDIR(status.st_mode):
+            names = os.listdir(f"{root}/{path}")
+            entries += len(names)
+            if ".git" in names or entries > room.entries:
+                return None
+            waiting += [f"{path}/{name}" for name in names]
+        else:
+            found.append(path)
+            size_bytes += status.st_size
+            if size_bytes > room.size_bytes:
+                return None
+    return found, _Size(entries, size_bytes)

@@ -1,0 +1,11 @@
+"""The settings under which Git's housekeeping commands, such as `read-tree` and `worktree add`, run no hook."""
+
+from __future__ import annotations
+
+import os
+
+# The hooks that those commands can start.
+EVENTS = ("post-checkout", "post-index-change", "reference-transaction")
+# `core.hooksPath` has no effect on the hooks in Git's settings.
+SETTINGS = {"core.hooksPath": os.devnull, **{f"hook.{event}.enabled": "false" for event in EVENTS}}
+OPTIONS = tuple(word for key, value in SETTINGS.items() for word in ("-c", f"{key}={value}"))
