@@ -92,7 +92,9 @@ def test_a_fix_from_the_private_copy_that_overlaps_your_line_goes_in_without_it(
 
 def test_an_agent_commits_its_lines_past_a_hook_that_stashes_but_not_past_a_claim(box, repo, one):
     box.env["TMPDIR"] = str(box.home)
-    script(repo / ".git/hooks/pre-commit", "git diff >.git/aside; git checkout -- .; sleep 0.5; git apply .git/aside")
+    box.done("git", "config", "core.hooksPath", repo)  # no private copy can have that
+    box.write(".git/info/exclude", "pre-commit\n")
+    script(repo / "pre-commit", "git diff >.git/aside; git checkout -- .; sleep 0.5; git apply .git/aside")
     box.done("synapse-git", "install")
     box.done("synapse-git", "claim", "docs", agent="bob")
     one.call("Bash", {"command": "./generate"}, lambda: box.write("docs/new.md"))
@@ -195,3 +197,12 @@ def test_the_committed_lines_of_a_renamed_file_are_free_and_the_movers_own_are_n
     assert "SCOPE_CONFLICT" in two.dry_run("sed -i /^by.one/d moved.txt").refusal
     box.done("synapse-git", "undo", two.name)
     assert (repo / "moved.txt").read_text() == numbered().replace("line 2\n", "by hand\n").replace("line 9", "by one")
+
+
+def test_your_save_while_the_hook_runs_in_the_copy_stays_yours(box, repo, one):
+    box.env["TMPDIR"] = str(box.home)
+    # A change counts as the commit's if it comes just before Git starts.
+    script(repo / ".git/hooks/pre-commit", f"echo saved >>'{repo}/long.txt'; sleep 1")
+    box.done("synapse-git", "install")
+    one.run("synapse-git commit -m one")
+    assert "+saved" in box.done("synapse-git", "diff", "you")

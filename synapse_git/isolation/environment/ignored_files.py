@@ -77,7 +77,7 @@ def environment(root: str, env: Mapping[str, str], listing: git.Question | None 
     others = [path for path in ignored if not is_dependency(path) and not os.path.lexists(f"{root}/{path}/.git")]
     everything = frozenset({*ignored, *venvs})
     whole = {*venvs, *dependencies}
-    wanted = (path for path in _included(root) if is_within(path, everything) and not is_within(path, whole))
+    wanted = (path for path in listed_for_copies(root) if is_within(path, everything) and not is_within(path, whole))
     included = [path for path in wanted if _may_be_copied(f"{root}/{path}")]
     small_files = sorted({*_small_files(root, others)}.difference(included)) if others else []
     originals = of_poetry | {path: f"{root}/{path}" for path in venvs}
@@ -167,7 +167,8 @@ def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:
             yield from [f"{build}/{name}" for name in os.listdir(f"{root}/{build}") if name.startswith("__editable__.")]
 
 
-def _included(root: str) -> list[str]:
+def listed_for_copies(root: str) -> list[str]:
+    """List the untracked files, ignored or not, that `INCLUDE_FILE` matches. Raises: CheckoutError."""
     has_file = os.path.isfile(f"{root}/{INCLUDE_FILE}")
     return _paths(_untracked(root, f"--exclude-from={INCLUDE_FILE}")) if has_file else []
 

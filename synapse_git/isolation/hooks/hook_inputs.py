@@ -50,8 +50,11 @@ class HookInputs:
         """Add the files to those that every private copy has."""
         carried = {*environment.carried}
         untracked = [path for path in self._untracked() if not ignored_files.is_within(path, carried)]
-        settings = _within_limit(self._root, untracked, _MOST_UNTRACKED)
-        self.left_out = [path for path in untracked if path not in settings]
+        requested = {*untracked}.intersection(ignored_files.listed_for_copies(self._root)) if untracked else set()
+        # Code stays out, since the commit must work without it.
+        data = [path for path in untracked if path not in requested and not _is_code(path)]
+        settings = _within_limit(self._root, data, _MOST_UNTRACKED)
+        self.left_out = [path for path in data if path not in settings]
 
         ignored = ignored_files.without_caches(environment.ignored - carried)
         wanted = [path for path in ignored if not selection.is_compiled(path) and not selection.is_temporary(path)]
@@ -59,7 +62,7 @@ class HookInputs:
         built = (file for inside in output.values() for file in inside)
         self.compiled = self._compiled_from_others(file for file in built if file not in carried)
 
-        chosen = [*settings, *output]
+        chosen = [*sorted(requested), *settings, *output]
         folders = {path for path in chosen if os.path.isdir(f"{self._root}/{path}")}
         return environment._replace(
             dependencies=[*environment.dependencies, *sorted(folders)],
@@ -67,14 +70,14 @@ class HookInputs:
         )
 
     def _untracked(self) -> Iterator[str]:
-        """List the files that the commit lacks. An agent's files and all code stay out: the commit must not need them."""
+        """List the person's files that the commit lacks."""
         of_agents = set()
         for file in self._changed:
             if all(owner.agents and not owner.is_doubtful for owner in file.owners):
                 of_agents.add(index.argument(file.path))
         listed = self._commit.private.git("ls-files", "-z", "--others", "--exclude-standard")
         for path in os.fsdecode(listed).split("\0")[:-1]:
-            if path not in of_agents and path not in self._present and not _is_code(path):
+            if path not in of_agents and path not in self._present:
                 yield path.rstrip("/")
 
     def _compiled_from_others(self, built: Iterable[str]) -> list[str]:
@@ -83,8 +86,7 @@ class HookInputs:
         for file in self._changed:
             path = index.argument(file.path)
             if file.others(self._commit.chosen) and not path.endswith(foreign_output.PROSE):
-                # The history may have recorded a change only after the build that followed it.
-                since = min(file.state.since, files.written_at(f"{self._root}/{path}", missing=file.state.since))
+                since = file.state.since
                 stem = os.path.splitext(os.path.basename(path))[0]
                 changed_since[stem] = min(since, changed_since.get(stem, since))
         compiled = []

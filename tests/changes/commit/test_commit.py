@@ -83,7 +83,9 @@ def test_a_hook_in_the_checkout_may_put_the_others_lines_aside_and_reformat(repo
     repo.edit("you", "a", "line 12\n", "by hand\n")
     repo.git("add", "a")
     hook = "git diff -U1 >.git/aside; git checkout -- .; git show :a | sed 's/by ana/BY ANA/' >a; git add a"
-    script(repo.root / ".git/hooks/pre-commit", f"git diff --quiet && exit 1; {hook}; git apply .git/aside")
+    repo.git("config", "core.hooksPath", repo.root)  # no private copy can have that
+    repo.box.write(".git/info/exclude", "pre-commit\n")
+    script(repo.root / "pre-commit", f"git diff --quiet && exit 1; {hook}; git apply .git/aside")
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert repo.git("show", "HEAD:a") == MINE.replace("by ana", "BY ANA")
     assert repo.status() == ["M  a"] and "+by hand" in repo.synapse("diff", "you")
@@ -95,8 +97,8 @@ def test_a_hook_in_the_checkout_may_put_the_others_lines_aside_and_reformat(repo
 )
 def test_a_hook_that_fails_or_stages_the_others_lines_leaves_everything_as_it_was(repo, hook, said):
     repo.write("you", "b", "half done\n")
-    script(repo.root / ".git/hooks/pre-commit", f"test -e .git/only-in-the-checkout && {hook}")
-    repo.box.write(".git/only-in-the-checkout")
+    repo.git("config", "core.hooksPath", repo.root)  # no private copy can have that
+    script(repo.root / "pre-commit", hook)
     before = state(repo)
     ended = repo.box.synapse("commit", "-m", "x", "--of", "ana")
     assert ended.code == 1 and said in ended.err

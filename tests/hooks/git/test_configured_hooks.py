@@ -107,3 +107,15 @@ def test_a_home_with_an_odd_name(box: Box) -> None:
     box.write("src/b.py")
     ended = refused(box.git(*PAST, "commit", "-qam", "x", agent="ana"), "src/b.py")
     assert "git commit" in ended.err  # it was Git that asked, not a shell in between
+
+
+def test_a_pull_skips_a_configured_post_checkout_hook_in_its_temporary_worktree(box: Box, repo: Path) -> None:
+    box.done("git", "clone", "-q", repo, box.home / "upstream")
+    box.done("git", "commit", "-q", "--allow-empty", "-m", "theirs", cwd=box.home / "upstream")
+    box.done("git", "commit", "-q", "--allow-empty", "-m", "ours")
+    box.done("git", "remote", "add", "-f", "origin", box.home / "upstream")
+    box.done("git", "branch", "-u", "origin/main")
+    box.done("git", "config", "hook.setup.event", "post-checkout")
+    box.done("git", "config", "hook.setup.command", "false")
+    box.done("synapse-git", "land", "origin/main")
+    assert "theirs" in box.done("git", "log", "--format=%s")

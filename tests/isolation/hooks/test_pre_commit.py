@@ -1,12 +1,13 @@
 """The pre-commit hook of a partial commit runs in a private copy."""
 
 import json
+import os
 import sys
 
 import pytest
 
 from tests.changes.recorded import Recorded, numbered
-from tests.support.hooking import script
+from tests.support.hooking import script, since
 
 FORMAT = "sed 's/by ana/BY ANA/' a >.git/fixed; cat .git/fixed >a"
 FIXED = numbered().replace("line 6", "BY ANA")
@@ -81,23 +82,132 @@ def test_an_edit_during_the_hook_stays(repo):
     assert repo.read("a") == FIXED.replace("line 5", "by bob") + "meanwhile\n"
 
 
-def test_a_hook_that_needs_build_output_runs_again_in_the_checkout(repo):
-    repo.box.write("dist/app.js")
-    hook(repo, "test -e dist/app.js || { echo missing >report; exit 1; }")
+def test_a_failure_in_the_copy_is_final(repo):
+    hook(repo, "echo run >>~/ran; echo failed >report; grep -q 'by bob' a")
     ended = repo.box.synapse(*COMMIT)
-    assert ended.code == 0 and "runs again here" in ended.err
-    assert repo.status() == [" M a"]
+    assert ended.code == 1 and "failed in a private copy" in ended.err
+    assert (repo.box.home / "ran").read_text() == "run\n"
+    assert repo.git("show", "HEAD:a") == numbered() and repo.status() == [" M a"]
 
 
-def test_a_line_that_a_hook_in_the_checkout_puts_back_elsewhere_returns_to_its_place(repo):
-    repo.box.write("dist/app.js")
+def test_a_hook_reads_current_build_output_and_cannot_change_it(repo):
+    repo.box.write("dist/api", "one\n")
+    hook(repo, "cat dist/* >>~/seen; echo scribble | tee dist/api >dist/junk; exit 1")
+    for change in ("true", "echo two >>dist/api", "rm -r dist"):
+        repo.box.done("sh", "-c", change)
+        before = repo.picture()
+        assert repo.box.synapse(*COMMIT).code == 1
+        assert repo.picture() == before
+    assert (repo.box.home / "seen").read_text() == "one\none\ntwo\n"
+
+
+def test_output_that_was_compiled_from_anothers_change_is_left_out_and_named(repo):
+    os.utime(repo.box.write("dist/b.old.js"), (1, 1))
+    repo.edit("bob", "b", "line 1\n", "by bob\n")
+    repo.box.write("dist/b.js")
+    repo.box.write("dist/other.js")
+    hook(repo, "ls dist >~/seen; exit 1")
+    assert "did not get dist/b.js." in repo.box.synapse(*COMMIT).err
+    assert (repo.box.home / "seen").read_text().split() == ["b.old.js", "other.js"]
+
+
+def test_a_failure_names_a_folder_that_is_too_large_and_how_to_get_it(repo):
+    repo.box.write("dist/api")
+    os.truncate(repo.box.write("dist/huge"), 101 << 20)
+    hook(repo, "test -e dist/api")
+    assert "did not get dist. If the hook needs that, list it in .worktreeinclude" in repo.box.synapse(*COMMIT).err
+    repo.box.write(".worktreeinclude", "dist/api\n")
+    repo.synapse(*COMMIT)
+
+
+def test_a_hook_reads_your_untracked_files_but_no_code_and_no_agents_file(repo):
+    for path in ("new/words.txt", "new/rules.json", "new/eslint.config.js", "new/draft.py", "new/check.py"):
+        repo.write("you", path, "1\n")
+    repo.write("bob", "new/notes.txt", "1\n")
+    repo.write("you", ".worktreeinclude", "check.py\n")
+    hook(repo, "ls new >~/seen")
+    repo.synapse(*COMMIT)
+    assert (repo.box.home / "seen").read_text().split() == ["check.py", "eslint.config.js", "rules.json", "words.txt"]
+
+
+@pytest.mark.parametrize("stage", ["git add -A", "git add -f ."])
+def test_nothing_that_a_hook_was_given_to_read_is_committed_or_changed(repo, stage):
+    repo.run("you", "printf '.env\\n!key\\n' >>.gitignore; git commit -qm rules .gitignore")
+    given = (".env", ".env.production", "key", "dist/token", "lefthook-local.yml")
+    for path in given:
+        repo.write("you", path, "secret\n")
+    hook(repo, f"cat {' '.join(given)} >~/seen; echo more | tee -a .env .env.production key; {stage}")
+    repo.synapse(*COMMIT)
+    assert (repo.box.home / "seen").read_text() == "secret\n" * len(given)
+    assert repo.git("show", "--format=", "--name-only") == "a\n"
+    assert {repo.read(path) for path in given} == {"secret\n"}
+
+
+def test_a_hook_finds_symbolic_refs_and_submodules(repo):
+    repo.git("init", "-q", "lib")
+    repo.box.write("lib/check", "exit 0\n")
+    repo.run("you", "(cd lib; git add .; git commit -qm lib); git submodule -q add ./lib; git commit -qm lib")
+    repo.git("update-ref", "refs/remotes/origin/trunk", "HEAD")
+    repo.git("symbolic-ref", "refs/remotes/origin/HEAD", "refs/remotes/origin/trunk")
+    hook(repo, "sh lib/check && git symbolic-ref --short refs/remotes/origin/HEAD >~/seen && git add -A")
+    assert "runs in the checkout" not in repo.box.synapse(*COMMIT).err
+    assert (repo.box.home / "seen").read_text() == "origin/trunk\n"
+    assert repo.git("show", "--format=", "--name-only") == "a\n"
+
+
+def test_a_hooks_own_files_in_the_git_dir_are_shared_once_it_has_passed(repo):
+    hook(repo, "git write-tree >.git/checked; git rev-parse HEAD >.git/MERGE_HEAD; test -e .git/allowed")
+    hook(repo, 'test "$(git write-tree)" = "$(cat .git/checked)"', "commit-msg")
+    assert repo.box.synapse(*COMMIT).code == 1 and not (repo.root / ".git/checked").exists()
+    repo.box.write(".git/allowed")
+    repo.synapse(*COMMIT)
+    assert not (repo.root / ".git/MERGE_HEAD").exists() and "by ana" in repo.git("show", "HEAD:a")
+
+
+def test_a_hook_that_regenerates_a_tracked_file_and_fails_leaves_it_in_the_checkout(repo):
+    hook(repo, "echo generated >b; git diff --quiet")
+    assert "has changed b, and failed" in repo.box.synapse(*COMMIT).err
+    assert repo.read("b") == "generated\n"
+
+
+def test_a_hook_that_stages_anothers_file_in_the_checkout_is_repeated_in_the_copy(repo):
+    repo.write("ana", "c", "by ana\n")
+    repo.edit("ana", "a", "by ana\n", "line 6\n")
+    hook(repo, "echo run >>~/ran; git add -A")
+    ended = repo.box.synapse("commit", "-F", "-", "--of", "ana", stdin=b"piped\n")
+    assert ended.code == 0 and "--no-verify" not in ended.err
+    assert (repo.box.home / "ran").read_text() == "run\n" * 2
+    assert repo.git("show", "--format=%s", "--name-only") == "piped\n\nc\n" and repo.status() == [" M a"]
+
+
+def test_a_failure_in_the_checkout_names_the_writer_of_a_draft(repo):
+    repo.write("ana", "c", "by ana\n")
+    repo.edit("ana", "a", "by ana\n", "line 6\n")
+    hook(repo, "! grep -q 'by bob' a")
+    ended = repo.box.synapse(*COMMIT)
+    assert ended.code == 1 and "a by bob" in ended.err and "--no-verify" not in ended.err
+
+
+@pytest.mark.parametrize(("context_lines", "is_misplaced"), [(0, True), (1, False)])
+def test_without_a_copy_a_line_that_the_hook_puts_back_elsewhere_is_reported(repo, context_lines, is_misplaced):
     repo.edit("bob", "a", "by bob\n", "line 5\n")
     repo.edit("bob", "a", "line 10\n", "line 10\nadded by bob\n")
-    before = repo.read("a")
+    repo.git("config", "core.hooksPath", repo.root)  # no copy can have that
     add_header = "(echo header; git show :a) >a; git add a"
-    hook(repo, f"test -e dist || exit; git diff -U0 >.git/aside; {add_header}; git apply --unidiff-zero .git/aside")
+    aside = f"git diff -U{context_lines} >.git/aside; {add_header}; git apply --unidiff-zero .git/aside"
+    script(repo.root / "pre-commit", aside)
+    ended = repo.box.synapse(*COMMIT)
+    assert ended.code == 0 and "runs in the checkout" in ended.err
+    assert ("wrong place in a" in ended.err) == is_misplaced
+
+
+@since(2, 54)
+def test_a_hook_in_gits_settings_runs_once_in_the_copy_and_keeps_its_other_events(repo):
+    repo.git("config", "hook.look.command", 'sh -c "grep -c bob a >>~/seen; true"')
+    for event in ("pre-commit", "commit-msg"):
+        repo.git("config", "--add", "hook.look.event", event)
     repo.synapse(*COMMIT)
-    assert repo.read("a") == "header\n" + before
+    assert (repo.box.home / "seen").read_text() == "0\n1\n"
 
 
 def test_an_uncommitted_hook_behind_an_ignored_stub_is_not_skipped(repo):
@@ -159,9 +269,14 @@ def test_a_check_in_ignored_settings_is_not_skipped(repo, settings):
 
 @pytest.mark.parametrize("generate", ["cat dist/api >b", "set -e; rm b; cp dist/api b"])
 def test_a_generator_that_lacks_build_output_destroys_no_file(repo, generate):
-    repo.box.write("dist/api", "generated\n")
     repo.edit("ana", "b", "line 1\n", "by ana\n")
-    hook(repo, f"{generate}; git add b")
+    hook(repo, f"{FORMAT}; {generate}; git add b")
+    before = repo.picture()
+    ended = repo.box.synapse(*COMMIT)
+    assert ended.code == 1 and "emptied or deleted b" in ended.err
+    assert repo.picture() == before and repo.git("show", "HEAD:b") == numbered()
+
+    repo.box.write("dist/api", "generated\n")
     repo.synapse(*COMMIT)
     assert repo.git("show", "HEAD:b") == repo.read("b") == "generated\n"
 

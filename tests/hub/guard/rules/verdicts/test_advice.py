@@ -47,7 +47,8 @@ def test_gits_hook_repeats_the_options_and_the_directory(box, repo):
 
 
 @pytest.mark.parametrize("is_claimed", [False, True])
-def test_the_advice_skips_a_hook_that_stages_anothers_file(box, repo, agent, is_claimed):
+def test_the_advice_gets_past_a_hook_that_stages_anothers_file(box, repo, agent, is_claimed):
+    box.env["TMPDIR"] = str(box.home)
     box.write(".git/hooks/pre-commit", "#!/bin/sh\ngit add docs/guide.md\n")
     (repo / ".git/hooks/pre-commit").chmod(0o755)
     agent.run("echo one >>src/a.py")
@@ -55,7 +56,7 @@ def test_the_advice_skips_a_hook_that_stages_anothers_file(box, repo, agent, is_
         box.done("synapse-git", "claim", "docs", "--agent", "bob")
     assert "--no-verify" not in agent.run_script("git commit -m one . || true").text
     refusal = agent.run("cd src && git commit -m one .", check=False).text
-    assert "pre-commit hook has staged docs/guide.md" in refusal
+    assert "pre-commit hook has staged docs/guide.md" in refusal and "--no-verify" not in refusal
     agent.run(advice(refusal, "Commit "))
     assert status(box) == [" M docs/guide.md"]
 
