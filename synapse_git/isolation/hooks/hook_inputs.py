@@ -49,25 +49,31 @@ class HookInputs:
     def widen(self, environment: Environment) -> Environment:
         """Add the files to those that every private copy has."""
         carried = {*environment.carried}
-        untracked = [path for path in self._untracked() if not ignored_files.is_within(path, carried)]
-        requested = {*untracked}.intersection(ignored_files.listed_for_copies(self._root)) if untracked else set()
-        # Code stays out, since the commit must work without it.
-        data = [path for path in untracked if path not in requested and not _is_code(path)]
-        settings = _within_limit(self._root, data, _MOST_UNTRACKED)
-        self.left_out = [path for path in data if path not in settings]
-
-        ignored = ignored_files.without_caches(environment.ignored - carried)
-        wanted = [path for path in ignored if not selection.is_compiled(path) and not selection.is_temporary(path)]
-        output = _within_limit(self._root, wanted, _MOST_IGNORED)
-        built = (file for inside in output.values() for file in inside)
-        self.compiled = self._compiled_from_others(file for file in built if file not in carried)
-
-        chosen = [*sorted(requested), *settings, *output]
+        chosen = [*self._choose_untracked(carried), *self._choose_output(environment.ignored - carried, carried)]
         folders = {path for path in chosen if os.path.isdir(f"{self._root}/{path}")}
         return environment._replace(
             dependencies=[*environment.dependencies, *sorted(folders)],
             included=[*environment.included, *(path for path in chosen if path not in folders)],
         )
+
+    def _choose_untracked(self, carried: Collection[str]) -> list[str]:
+        untracked = [path for path in self._untracked() if not ignored_files.is_within(path, carried)]
+        if not untracked:
+            return []
+        requested = {*untracked}.intersection(ignored_files.listed_for_copies(self._root))
+        # Code stays out, since the commit must work without it.
+        data = [path for path in untracked if path not in requested and not _is_code(path)]
+        fitting = _within_limit(self._root, data, _MOST_UNTRACKED)
+        self.left_out = [path for path in data if path not in fitting]
+        return [*sorted(requested), *fitting]
+
+    def _choose_output(self, ignored: Iterable[str], carried: Collection[str]) -> list[str]:
+        important = ignored_files.without_caches(ignored)
+        wanted = [path for path in important if not selection.is_compiled(path) and not selection.is_temporary(path)]
+        fitting = _within_limit(self._root, wanted, _MOST_IGNORED)
+        built = (file for inside in fitting.values() for file in inside)
+        self.compiled = self._compiled_from_others(file for file in built if file not in carried)
+        return [*fitting]
 
     def _untracked(self) -> Iterator[str]:
         """List the person's files that the commit lacks."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, ExitStack
 
 from synapse_git.base import repo_paths, texts
@@ -19,7 +19,8 @@ from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.launch import Launch
 from synapse_git.isolation.files.progress import Progress
 from synapse_git.isolation.hooks import hook_copy, write_back
-from synapse_git.isolation.hooks.hook_copy import HookCopy
+from synapse_git.isolation.hooks.hook_copy import Fix, HookCopy
+from synapse_git.isolation.hooks.write_back import MergedFix
 from synapse_git.repo import git, project_hooks
 from synapse_git.repo.checkout import Checkout
 
@@ -56,8 +57,7 @@ def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *,
     all_staged = copy.staged_entries()
     staged = {path: entry for path, entry in all_staged.items() if copy.may_commit(path)}
     fixes = copy.fixes(staged)
-    # A generator clears its output first, and a script may go on after its failure.
-    if cleared := [fix.path for fix in fixes if fix.empties_file or (status and not fix.after)]:
+    if cleared := [fix.path for fix in fixes if _is_cleared(fix, status)]:
         return HookResult(status or 1, cleared=cleared, left_out=copy.left_out())
     # A hook that fails may still write a report, which is no fix.
     if status and not any(fix.before for fix in fixes):
@@ -72,13 +72,22 @@ def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *,
         say("the pre-commit hook runs again, with its fixes staged")
         copy.stage(fixed_parts - copy.unstaged)
         return _run_in(copy, commit, say, may_repeat=False)
-    if incomplete := [fix.path for fix in merged if not fix.is_complete]:
-        say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
-    if dropped := sorted(all_staged.keys() - staged.keys()):
-        say(f"what the hook has staged of {_listed(dropped)} stays out of the commit")
+    _mention_omissions(merged, all_staged.keys() - staged.keys(), say)
     copy.stage_in_commit(staged)
     copy.git_dir_files.copy_back()
     return HookResult(0, sorted(staged))
+
+
+def _is_cleared(fix: Fix, status: int) -> bool:
+    """A generator clears its output first, and a script may go on after its failure."""
+    return fix.empties_file or bool(status and not fix.after)
+
+
+def _mention_omissions(merged: Sequence[MergedFix], dropped: Collection[str], say: Callable[[str], None]) -> None:
+    if incomplete := [fix.path for fix in merged if not fix.is_complete]:
+        say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
+    if dropped:
+        say(f"what the hook has staged of {_listed(sorted(dropped))} stays out of the commit")
 
 
 def _variables_from_git(commit: StagedCommit) -> dict[str, str]:
