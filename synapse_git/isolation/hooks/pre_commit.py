@@ -1,4 +1,4 @@
-"""Run the pre-commit hook of a partial commit in the private copy, and take over its fixes.
+"""Run the pre-commit hook in the private copy, and take over its fixes.
 
 In the checkout, hook managers would hide the other writers' lines meanwhile. Some put them back in the wrong place.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, ExitStack
 
 from synapse_git.base import repo_paths, texts
@@ -19,7 +19,8 @@ from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.launch import Launch
 from synapse_git.isolation.files.progress import Progress
 from synapse_git.isolation.hooks import hook_copy, write_back
-from synapse_git.isolation.hooks.hook_copy import HookCopy
+from synapse_git.isolation.hooks.hook_copy import Fix, HookCopy
+from synapse_git.isolation.hooks.write_back import MergedFix
 from synapse_git.repo import git, project_hooks
 from synapse_git.repo.checkout import Checkout
 
@@ -31,7 +32,7 @@ _IDENTITY = re.compile(r"(.*) <(.*)> (.*)")
 def run(
     here: Checkout, commit: StagedCommit, progress: AbstractContextManager[Progress], say: Callable[[str], None]
 ) -> HookResult | None:
-    """Run the hook. None if it still has to run in the checkout. ``say`` shows a note.
+    """Run the hook. Its verdict is final. None if no copy can be made. ``say`` shows a note.
 
     Only for the main thread. Raises: CheckoutError.
     """
@@ -48,41 +49,45 @@ def run(
         except OSError as error:
             detail = f"the private copy for the pre-commit hook cannot be used: {error}"
             raise CheckoutError(f"{detail}. Nothing was committed. Try again") from error
-    return result and result._replace(later_hooks_stash=_do_later_hooks_stash(here))
+    return result._replace(later_hooks_stash=any(project_hooks.always_stashes(here, name) for name in _LATER_HOOKS))
 
 
-def _run_in(
-    copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *, may_repeat: bool = True
-) -> HookResult | None:
+def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *, may_repeat: bool = True) -> HookResult:
     status = _execute(copy.command, _variables_from_git(commit))
-    staged = copy.staged_entries()
+    all_staged = copy.staged_entries()
+    staged = {path: entry for path, entry in all_staged.items() if copy.may_commit(path)}
     fixes = copy.fixes(staged)
-    # A hook that fails for lack of build output may still write a report, which is no fix.
-    fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
-    # A generator clears its output first, and a script may go on after its failure.
-    if cleared := [fix.path for fix in fixes if fix.empties_file or (status and not fix.after)]:
-        say(f"the pre-commit hook has emptied or deleted {_listed(cleared)} in a private copy, so it runs again here")
-        return None
-    if status and not (fixed_parts and may_repeat):
-        say("the pre-commit hook has failed in a private copy. It may need build output, so it runs again here")
-        return None
+    if cleared := [fix.path for fix in fixes if _is_cleared(fix, status)]:
+        return HookResult(status or 1, cleared=cleared, left_out=copy.left_out())
+    # A hook that fails may still write a report, which is no fix.
+    if status and not any(fix.before for fix in fixes):
+        return HookResult(status, left_out=copy.left_out())
     merged = write_back.apply(commit, fixes, staged)
     if status:
-        if written := [fix.path for fix in merged if fix.is_written]:
-            return HookResult(status, written)
+        written = [fix.path for fix in merged if fix.is_written]
+        fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
+        if written or not fixed_parts or not may_repeat:
+            return HookResult(status, written, left_out=copy.left_out())
         # The checkout cannot take these fixes, so each repeat of the command would fail in the same way.
         say("the pre-commit hook runs again, with its fixes staged")
         copy.stage(fixed_parts - copy.unstaged)
         return _run_in(copy, commit, say, may_repeat=False)
+    _mention_omissions(merged, all_staged.keys() - staged.keys(), say)
+    copy.stage_in_commit(staged)
+    copy.git_dir_files.copy_back()
+    return HookResult(0, sorted(staged))
+
+
+def _is_cleared(fix: Fix, status: int) -> bool:
+    """A generator clears its output first, and a script may go on after its failure."""
+    return fix.empties_file or bool(status and not fix.after)
+
+
+def _mention_omissions(merged: Sequence[MergedFix], dropped: Collection[str], say: Callable[[str], None]) -> None:
     if incomplete := [fix.path for fix in merged if not fix.is_complete]:
         say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
-    copy.stage_in_commit(staged)
-    # The hook's own files may have had others' lines in the copy, so the usual checks stay on for those.
-    return HookResult(0, sorted(staged.keys() - copy.unstaged))
-
-
-def _do_later_hooks_stash(here: Checkout) -> bool:
-    return any(project_hooks.always_stashes(project_hooks.script_for(here, name)) for name in _LATER_HOOKS)
+    if dropped:
+        say(f"what the hook has staged of {_listed(sorted(dropped))} stays out of the commit")
 
 
 def _variables_from_git(commit: StagedCommit) -> dict[str, str]:
