@@ -20,6 +20,7 @@ from typing import IO, NamedTuple, TypeAlias
 from synapse_git.base import layout, trusted_programs
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import no_hooks
 
 # Never ask a file-system monitor, never take a lock that a user's own command may need, never page or prompt.
 # The monitor is empty, since Git 2.34 takes "false" for the name of a program.
@@ -272,7 +273,7 @@ def run(arguments: Sequence[str], env: Mapping[str, str], *, ok: Collection[int]
 def offline(directory: str) -> Access:
     """Reach the repository at ``directory`` without any fetch or hook, even if Git is `unconfined`."""
     env = {**scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
-    return Access(env, ("-C", directory, "-c", f"core.hooksPath={os.devnull}"))
+    return Access(env, ("-C", directory, *no_hooks.OPTIONS))
 
 
 def start(repository: Repository, *arguments: str) -> Question:

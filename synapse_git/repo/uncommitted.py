@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import git, no_hooks
+from synapse_git.repo import git
 
 # Paths that are named on one command line.
 _MOST_SPECS = 500
@@ -22,8 +22,7 @@ def specs(paths: Collection[str]) -> list[str]:
 
 def ask(root: str, arguments: Sequence[str]) -> bytes:
     """What Git says about the worktree at ``root``, of which it runs no hook. Raises: CheckoutError."""
-    env = {**git.scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}
-    return git.run(["-C", root, *no_hooks.OPTIONS, *arguments], env)
+    return git.start(git.offline(root), *arguments).result()
 
 
 def directory_changed_at(full: bytes) -> float:

@@ -12,15 +12,13 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import checkout, git, refs, uncommitted
+from synapse_git.repo import checkout, commit_lists, git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 
 _NAMES = ("-z", "--name-only", "--no-renames", "--no-relative", "--ignore-submodules=none")
 _STAGED = ("diff-index", "--cached", *_NAMES, "--ita-invisible-in-index")
 _BETWEEN = ("diff-tree", "-r", *_NAMES)
 _EACH = ("diff-tree", "--stdin", "--root", "--no-commit-id", "-r", *_NAMES)
-# Git keeps no list of what it was told to fetch and may since have thrown away.
-_LIST = ("rev-list", "--ignore-missing")
 # A merge changes a checkout by all that it brings, in whatever order its parents stand; a shared tree only by what it
 # adds to them.
 _IN_TREE, _IN_SHARED = "-m", "-c"
@@ -99,12 +97,12 @@ def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: 
     Raises:
         CheckoutError: Git cannot tell.
     """
-    brought = [new, "--not", "--all", "--reflog", *_fetched(here), "--"]
-    if not _output(*git.ask([*_LIST, "--max-count=1", *brought], env)):
+    brought = [new, "--not", "--all", "--reflog", *_fetched(here)]
+    if not _output(*commit_lists.start(git.Access(env), *brought, missing="skip", limit=1).finish()):
         return Changed([], [])
     in_tree, in_shared = (_each(kind, brought, env) for kind in (_IN_TREE, _IN_SHARED))
     old = old or _resolved(env, ref + "^{commit}")
-    dropped = _each(_IN_SHARED, [old, "--not", new, "--"], env) if old else frozenset[str]()
+    dropped = _each(_IN_SHARED, [old, "--not", new], env) if old else frozenset[str]()
     differing = frozenset(between(env, old or empty_tree(env), new))
     return Changed(sorted(differing & (in_tree | dropped)), sorted(differing & (in_shared | dropped)))
 
@@ -117,7 +115,7 @@ def pushed(env: Mapping[str, str], tips: Sequence[str], known: Sequence[str], re
     """
     # A remote without a name is given by its URL, and has no branches here.
     seen = [f"--remotes={remote}"] if remote and not set(remote) & set("*?[:\\") else []
-    return sorted(_each(_IN_SHARED, [*tips, "--not", *seen, *known, "--"], env))
+    return sorted(_each(_IN_SHARED, [*tips, "--not", *seen, *known], env))
 
 
 def committed(env: Mapping[str, str], revisions: Sequence[str]) -> list[str]:
@@ -126,7 +124,7 @@ def committed(env: Mapping[str, str], revisions: Sequence[str]) -> list[str]:
     Raises:
         CheckoutError: Git cannot tell.
     """
-    return sorted(_each(_IN_SHARED, [*revisions, "--"], env))
+    return sorted(_each(_IN_SHARED, revisions, env))
 
 
 def merged_in(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
@@ -161,7 +159,8 @@ def in_tree(paths: Sequence[str], here: Checkout) -> list[str]:
 
 def _each(kind: str, revisions: Sequence[str], env: Mapping[str, str]) -> frozenset[str]:
     """The paths that commits change, by plumbing: ``git log`` stumbles over settings that are of no concern."""
-    listed = git.Question([*_LIST, *revisions], env)
+    # Git keeps no list of what it was told to fetch and may since have thrown away.
+    listed = commit_lists.start(git.Access(env), *revisions, missing="skip")
     found = git.Question([*_EACH, kind, "--"], env, reads=listed).finish()
     _output(*listed.finish())
     return frozenset(_split(_output(*found)))

@@ -12,7 +12,7 @@ from contextlib import suppress
 from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.files import mirror
-from synapse_git.repo import filter_state, git, git_config, refs
+from synapse_git.repo import branch_refs, filter_state, git_config, refs
 from synapse_git.repo.settings import SETUP_EXCLUDE
 
 _SETTINGS = r"^(user\.|filter\.|core\.(autocrlf|eol|filemode|symlinks|ignorecase|precomposeunicode|excludesfile)$)"
@@ -50,16 +50,12 @@ def put_index(root: str, index_file: str) -> None:
 
 def _refs(original: WorkingTree) -> tuple[str, dict[str, str]]:
     """Return the text of ``packed-refs``, and the file of each symbolic ref, such as ``origin/HEAD``."""
-    fields = "--format=%(objectname) %(refname) %(symref)"
-    listed = git.output(original.root, "for-each-ref", fields, "refs/heads", "refs/tags", "refs/remotes")
     packed, symbolic = [], {}
-    for line in filter(None, listed.split("\n")):
-        commit, _, names = line.partition(" ")
-        name, _, target = names.partition(" ")
-        if target:
-            symbolic[name] = f"ref: {target}\n"
+    for ref in branch_refs.read(original.root, "refs/heads", "refs/tags", "refs/remotes", dated=False).values():
+        if ref.leads_to:
+            symbolic[ref.name] = f"ref: {ref.leads_to}\n"
         else:
-            packed.append(f"{commit} {name}\n")
+            packed.append(f"{ref.commit} {ref.name}\n")
     return "".join(packed), symbolic
 
 

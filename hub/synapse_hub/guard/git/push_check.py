@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import hub_process, texts
-from synapse_git.repo import git, guard_settings, lfs
+from synapse_git.repo import commit_lists, git, guard_settings, lfs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed
@@ -102,8 +102,8 @@ class PushCheck:
         scene, harmless = self._guard.scene(author, here), set()
         for path in paths:
             if holders := self._guard.claims.holders_by_edits(author.name, here, path):
-                listing = ("rev-list", "--ignore-missing", "--no-merges", *span, "--", f":(literal){path}")
-                commits = git.output(here.root, *listing).split()
+                pathspecs = [f":(literal){path}"]
+                commits = commit_lists.ids(here.root, *span, merges="none", pathspecs=pathspecs, missing="skip")
                 makers = {session_of(scene.maker(here, "commit", commit).name) for commit in commits}
                 if makers.isdisjoint(map(session_of, holders)):
                     harmless.add(path)
