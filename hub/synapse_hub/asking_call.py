@@ -1,4 +1,4 @@
-"""From which tool call the present request comes. Checks deep within a request look up that call's approval."""
+"""Track which tool call the current request comes from. Checks deep within a request look up that call's approval."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ _finder = ContextVar[Finder]("asking call", default=running_calls.latest)
 
 
 def of(env: Mapping[str, str], agent: str) -> RunningCall | None:
-    """The call of ``agent`` that asks. If the request does not tell, it is the latest one in the foreground."""
+    """Find the call of ``agent`` that sent the request. The default is its latest call in the foreground."""
     return _finder.get()(env, agent)
 
 
 def by_process(pid: int) -> Finder:
-    """For a Git hook that ``pid`` has started."""
+    """Make a finder for the call that runs the process ``pid``, as for a Git hook."""
     return partial(process_calls.find, pid=pid)
 
 
 def by_id(call_id: str | None) -> Finder:
-    """For a command that has looked up its own call. With None it has not."""
+    """Make a finder for the call with this id, which a command has sent. None stands for the latest call."""
     if call_id is None:
         return running_calls.latest
 
@@ -48,7 +48,7 @@ def by_id(call_id: str | None) -> Finder:
 
 @contextmanager
 def found(finder: Finder) -> Iterator[None]:
-    """Within the block, `of` asks ``finder``."""
+    """Make `of` use ``finder`` during the block."""
     token = _finder.set(finder)
     try:
         yield

@@ -11,7 +11,10 @@ from synapse_hub.writer import Answered, Hub
 
 
 def transact(hub: Hub, command: Command, deadline: Deadline | None = None) -> asyncio.Future[Answered]:
-    """The durable outcome of ``command``. Cancelling the future does not withdraw the command."""
+    """Submit ``command``, and return a future of its durable outcome.
+
+    Cancelling the future does not withdraw the command.
+    """
     loop = asyncio.get_running_loop()
     future: asyncio.Future[Answered] = loop.create_future()
 

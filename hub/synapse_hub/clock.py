@@ -21,12 +21,12 @@ ABSURDLY_AHEAD_S = 365 * 86_400.0
 
 class Clock(Protocol):
     def now(self) -> float:
-        """Unix seconds."""
+        """Return the time in Unix seconds."""
         ...
 
 
 class Anchor(msgspec.Struct, frozen=True):
-    """At ``boot_s`` seconds of the boot ``boot_id`` it was ``unix_s``."""
+    """A fixed point of the lease clock: ``boot_s`` seconds into the boot ``boot_id``, it showed ``unix_s``."""
 
     boot_id: str
     boot_s: float
@@ -34,7 +34,7 @@ class Anchor(msgspec.Struct, frozen=True):
 
 
 class LeaseClock:
-    """See the module. ``now`` is safe from any thread."""
+    """A clock that adds a fixed offset to the time since boot. ``now`` is thread-safe."""
 
     def __init__(self, anchor: Anchor, path: str = "") -> None:
         self._offset = anchor.unix_s - anchor.boot_s
@@ -44,13 +44,13 @@ class LeaseClock:
         return self._offset + boot_seconds()
 
     def go_by(self, offset: float) -> None:
-        """Go on by a clock that showed ``offset`` when this machine started. Raises: OSError."""
+        """Set the clock so that it showed ``offset`` at boot, and store that. Raises: OSError."""
         self._offset = offset
         files.write(self._path, msgspec.json.encode(Anchor(boot_id(), 0.0, offset)), 0o600)
 
 
 def open_clock(directory: str, last_event_at: float) -> LeaseClock:
-    """The clock whose anchor is kept in ``directory``; a new boot anchors anew, not before the last event.
+    """Open the clock that is anchored in ``directory``. A new boot gets a new anchor, not before the last event.
 
     Raises:
         OSError: the anchor cannot be written.
@@ -87,7 +87,7 @@ def boot_seconds() -> float:
 
 
 def boot_id() -> str:
-    """Changes with every boot, and only then. Raises: OSError."""
+    """Read the id that changes with every boot, and only then. Raises: OSError."""
     if sys.platform == "darwin":
         asked = ["/usr/sbin/sysctl", "-n", "kern.bootsessionuuid"]
         try:

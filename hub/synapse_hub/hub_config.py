@@ -1,6 +1,6 @@
-"""``hub.toml``: what this hub is called, where it listens beside its socket, its peers, and who owns which namespace.
+"""Read and write ``hub.toml``: this hub's name, its listeners, its peers, and who owns which namespace.
 
-Beside the journal, in the state directory. Without the file there is only the socket, and everything is granted here.
+The file is in the state directory. Without it the hub listens only on its socket, and grants everything itself.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class NewerFormat(ValueError):
 
 
 class Place(msgspec.Struct, frozen=True):
-    """Where to listen; port 0: a free one, which is then written down."""
+    """An address to listen at. Port 0 asks for a free port, which is then written to the file."""
 
     host: str
     port: int
@@ -49,8 +49,9 @@ class Place(msgspec.Struct, frozen=True):
 
 
 class Peer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Another hub. ``key``: its Ed25519 public key; ``certificate``: the only one it is believed under; both base64.
+    """The entry of another hub.
 
+    ``key``: its Ed25519 public key; ``certificate``: the only one it is believed under; both base64.
     ``url`` is '' for a peer that takes no requests; ``also``: where else it may be found.
     """
 
@@ -65,11 +66,11 @@ class Peer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Namespace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """``owner``: the id of the one hub that grants in it; ``remotes``: URLs of its repositories.
+    """The entry of one team's namespace.
 
-    ``members``: peers that may ask for claims in it, where this hub owns it; ``term``: how often it has
-    changed owners. ``edits``: whether an agent's edit warns the other machines or locks its file for them. A team that
-    has not chosen locks, and shares no outlines.
+    ``owner``: the id of the one hub that grants in it. ``remotes``: the URLs of its repositories. ``members``: the
+    peers that may ask for claims, if this hub owns it. ``term``: how often it has changed owners. ``edits``: whether an
+    agent's edit warns the other machines or locks its file. A team that has not chosen locks, and shares no outlines.
     """
 
     owner: str
@@ -81,9 +82,10 @@ class Namespace(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """``id``: this hub's name among its peers. ``loopback``: for clients of this machine; ``listen``: for peers.
+    """The contents of ``hub.toml``.
 
-    ``journal``: the address of the database that it is in, '' for a file beside this one.
+    ``id``: this hub's name among its peers. ``loopback``: the listener for this machine's clients; ``listen``: for
+    peers. ``journal``: the address of its database, '' for a local file.
     """
 
     id: str = ""
@@ -95,7 +97,7 @@ class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def names_a_hub(text: str) -> bool:
-    """May a hub be called so?"""
+    """Is ``text`` a valid name for a hub?"""
     return _ID.fullmatch(text) is not None
 
 
@@ -109,7 +111,7 @@ def edits_from_peer(value: str) -> Edits:
 
 
 def read(directory: str) -> HubFile | None:
-    """The file in ``directory``, or None if there is none. Raises: HubFileBroken."""
+    """Read the file in ``directory``; None if there is none. Raises: HubFileBroken."""
     path = os.path.join(directory, NAME)
     try:
         return parse(_text(path))
@@ -132,8 +134,9 @@ def _text(path: str) -> str:
 
 
 def parse(text: str, *, strict: bool = True) -> HubFile:
-    """``strict``: reject unknown keys, which are typos in a file that people edit, but news in one from another hub.
+    """Parse and validate the text of the file.
 
+    ``strict``: reject unknown keys. They are typos if people edit the file, but may be newer if another hub wrote it.
     Raises: ValueError, which names the entry that cannot be.
     """
     document = tomllib.loads(text)
@@ -154,7 +157,7 @@ def parse(text: str, *, strict: bool = True) -> HubFile:
 
 
 def _check_format(found: object) -> None:
-    """Raises: NewerFormat, ValueError."""
+    """Reject a format marker that is invalid or too new. Raises: NewerFormat, ValueError."""
     if not isinstance(found, int) or found < 1:
         raise ValueError(f"format is a number, such as {FORMAT}")
     if found > FORMAT:
@@ -169,7 +172,7 @@ def _known_keys(table: dict[str, Any], kind: type[msgspec.Struct]) -> dict[str, 
 
 
 def place(given: object) -> Place:
-    """``HOST:PORT`` as a place. Raises: ValueError."""
+    """Parse ``HOST:PORT``. Raises: ValueError."""
     host, _, port = given.rpartition(":") if isinstance(given, str) else ("", "", "")
     host = host.removeprefix("[").removesuffix("]")
     if not host or not host.isprintable() or not port.isascii() or not port.isdigit() or int(port) > 65535:
@@ -178,7 +181,7 @@ def place(given: object) -> Place:
 
 
 def _check(file: HubFile) -> None:
-    """What holds beside the types. Raises: ValueError."""
+    """Check the rules that the types do not express. Raises: ValueError."""
     if file.journal and not file.journal.startswith(DATABASES):
         raise ValueError("journal is the address of a database: postgresql://HOST/NAME")
     if file.loopback and file.loopback.host not in _LOOPBACK:
@@ -215,7 +218,7 @@ def _check_namespace(name: str, namespace: Namespace, file: HubFile) -> None:
 
 
 def render(file: HubFile) -> str:
-    """The text of a file that says this."""
+    """Format the settings as TOML."""
     top = {"id": file.id, "journal": file.journal, "loopback": file.loopback, "listen": file.listen}
     lines = [f"{name} = {_value(str(value))}" for name, value in top.items() if value]
     tables: dict[str, dict[str, Peer] | dict[str, Namespace]] = {"peers": file.peers, "namespaces": file.namespaces}
@@ -228,7 +231,7 @@ def render(file: HubFile) -> str:
 
 
 def _value(value: object) -> str:
-    """JSON's texts, numbers and lists are TOML's as well."""
+    """Format a value as JSON, whose strings, numbers and lists are valid TOML."""
     return msgspec.json.encode(value).decode()
 
 

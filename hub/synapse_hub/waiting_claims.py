@@ -1,6 +1,7 @@
-"""When claims end, and those that wait for it: in order of arrival, holding nothing, gone with their connection.
+"""The writer's two queues: claims that wait for others to end, and leases in the order of their expiry.
 
-Belongs to the writer's thread. Nothing here is durable: after a restart whoever still wants to waits anew.
+A waiting claim holds nothing, and ends with its connection. Nothing here is durable: after a restart, clients ask
+again.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ T = TypeVar("T", bound=Hashable)
 
 
 class WaitingRoom(Generic[T]):
-    """Who waits for whom, in order of arrival. What waits is a ``T``, each another."""
+    """The queue of waiting claims, in order of arrival. Each is identified by a ``T``."""
 
     def __init__(self) -> None:
         self._waiters: dict[T, Waiter] = {}
@@ -65,7 +66,7 @@ class WaitingRoom(Generic[T]):
         return min((waiter.deadline.until for waiter in self._waiters.values()), default=None)
 
     def admit(self, one: T, command: TakeClaim, deadline: Deadline, refusal: Refusal, now: float) -> Refusal | None:
-        """Let a refused request (go on to) wait; a refusal where it must not: nothing passing, over, a circle."""
+        """Queue a refused claim, or keep it queued. Returns a refusal if waiting is useless or would deadlock."""
         if refusal.reason not in _PASSING or deadline.until <= now or not deadline.alive():
             return refusal
         stalled = _stalled_by(command)
@@ -107,7 +108,7 @@ class WaitingRoom(Generic[T]):
         return {task for waiter in self._waiters.values() for task in waiter.tasks}
 
     def ended(self, now: float) -> list[tuple[T, Refusal]]:
-        """Those whose deadline or connection is over, each with why it waited."""
+        """List the waits that have timed out or lost their client, each with its last refusal."""
         return [
             (one, waiter.refusal)
             for one, waiter in self._waiters.items()
@@ -143,7 +144,7 @@ class DueLeases:
                 heapq.heappush(self._heap, (event.lease_expires_at, event.epoch, event.key))
 
     def take(self, state: State, now: float, most: int) -> list[TaskKey]:
-        """Tasks whose lease is over at ``now``, at most ``most`` of them; they are forgotten here."""
+        """Remove and return up to ``most`` tasks whose lease has expired at ``now``."""
         due: list[TaskKey] = []
         while self._heap and self._heap[0][0] <= now and len(due) < most:
             _, epoch, key = heapq.heappop(self._heap)

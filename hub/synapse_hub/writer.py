@@ -1,7 +1,7 @@
-"""The hub without its web face: one thread that writes, and the state that everybody reads.
+"""The hub's single writer thread, and the state that it publishes to readers.
 
-Whatever waits when the writer wakes is decided one after another on a candidate, written down in one transaction, then
-published and answered. Readers take the published state and never wait.
+The writer takes all queued commands, and decides them in order on a candidate state. It journals their events in one
+transaction, and only then publishes that state and answers. Readers take the published state and never wait.
 
 Messages are synced like claims. All events share one hash chain, so an unsynced message would either stay hidden until
 the next claim, or be shown and then lost in a power cut.
@@ -136,12 +136,12 @@ class Hub:
 
     @property
     def behind(self) -> bool:
-        """May another hub know more, so that nothing is to be answered from `state`? Look after an answer is made."""
+        """May another hub lead, so that `state` is out of date? Check this after you have built an answer from it."""
         return self._behind or not self._journal.leads
 
     @property
     def unavailable(self) -> Refusal:
-        """The answer while nothing is granted."""
+        """The refusal for every command while the hub cannot grant."""
         detail, fix = self._trouble or "this hub has just started", "See which hub leads: synapse-git team status"
         if not self._shared:
             detail = "the journal cannot be written, so nothing can be granted or released now"
@@ -168,12 +168,12 @@ class Hub:
         return max(self._clock.now(), self._last_now)
 
     def known_until(self) -> float:
-        """The instant up to which `state` tells all that was decided. Ask before you read `state`."""
+        """Return the time up to which `state` has every decision. Ask before you read `state`."""
         now, deciding_since = self.now(), self._deciding_since
         return now if deciding_since is None else min(now, deciding_since)
 
     def subscribe(self, subscriber: Subscriber) -> None:
-        """Call it in the writer's thread with the events of each publication; with none if the state was reloaded."""
+        """Call ``subscriber`` in the writer's thread with the events of each batch; with none after a reload."""
         self._subscribers = (*self._subscribers, subscriber)
 
     def unsubscribe(self, subscriber: Subscriber) -> None:
@@ -191,7 +191,7 @@ class Hub:
         self._writer.start()
 
     def _begin(self) -> None:
-        """What a hub knows that begins to grant: leases of a clock gone wild, sessions that are over."""
+        """Prepare to grant: correct the leases of a clock that was far ahead, and end the previous hub's sessions."""
         ahead_s = self._state.last_at - self._clock.now()
         if ahead_s > ABSURDLY_AHEAD_S:
             log.warning(
@@ -204,7 +204,7 @@ class Hub:
             self.submit(EndSessions(sessions=sessions))
 
     def stop(self) -> None:
-        """Answer what is queued, fold the journal, end the writer."""
+        """Answer the queued commands, close the journal, and end the writer's thread."""
         self._inbox.put(None)
         self._writer.join()
 
@@ -217,7 +217,7 @@ class Hub:
         self._inbox.put(Ticket(command, reply, deadline))
 
     def transact(self, command: Command) -> Answered:
-        """`submit` and wait."""
+        """Submit ``command``, and block until its outcome is durable."""
         done: queue.SimpleQueue[Answered] = queue.SimpleQueue()
         self.submit(command, done.put)
         return done.get()
@@ -225,7 +225,7 @@ class Hub:
     # ---- the writer's thread ----
 
     def _run(self) -> None:
-        """A hub without its writer would leave everyone without an answer, so ``on_bug`` ends it."""
+        """Run the writer's loop. After a bug, ``on_bug`` ends the hub, since nobody would get an answer."""
         try:
             if not self.granting:
                 self._recover()
@@ -238,7 +238,7 @@ class Hub:
         self._journal.close()
 
     def _turn(self) -> bool:
-        """Answer what has come, then do what is due; False once `stop` was called."""
+        """Decide one batch, and then expire leases, retry waiters and compact. False once `stop` was called."""
         tickets, more = self._take()
         if self.granting:
             self._transact_batch(tickets)
@@ -254,7 +254,7 @@ class Hub:
         return more
 
     def _take(self) -> tuple[list[Ticket], bool]:
-        """What waits, at most a batch; False with it once `stop` was called. Sleeps until something is due."""
+        """Wait for commands until a timer is due. Returns at most one batch, and False once `stop` was called."""
         tickets: list[Ticket] = []
         try:
             item = self._inbox.get(timeout=self._pause())
@@ -348,7 +348,7 @@ class Hub:
         ticket.reply(answer)
 
     def _serve_waiting(self, *, final: bool) -> None:
-        """Try those who wait for what may have become free, in order of arrival."""
+        """End the waits that have timed out, and retry those whose claims may be free, in order of arrival."""
         for ticket, refusal in self._room.ended(float("inf") if final else self.now()):
             self._reply(ticket, Answered(refusal, self._state.seq, self.now()))
         while self._freed and self.granting:
@@ -358,7 +358,7 @@ class Hub:
     # ---- the journal ----
 
     def _refuse(self, tickets: Iterable[Ticket]) -> None:
-        """Spec: INV-JA-2. The outcome is unknown, not "no": a retry with the same key will tell."""
+        """Answer JOURNAL_UNAVAILABLE. The outcome is unknown until a retry with the same key. Spec: INV-JA-2."""
         for ticket in tickets:
             self._reply(ticket, Answered(self.unavailable, self._state.seq, self.now()))
 
@@ -408,7 +408,7 @@ class Hub:
                 log.warning("the journal could not be compacted: %s", error)
 
     def _keep(self, snapshot: Snapshot) -> None:
-        """Store a finished one. A failure costs nothing but a longer replay."""
+        """Store a finished snapshot. A failure costs nothing but a longer replay."""
         self._capturing = False
         try:
             self._journal.keep(snapshot)
@@ -422,7 +422,7 @@ def _inner(ticket: Ticket) -> Any:
 
 
 def _freed(state: State, event: Event) -> TaskKey | None:
-    """The task that is in nobody's way any more after ``event``, or in less of it."""
+    """Return the task that ``event`` ends, narrows or hands over, if there is one."""
     if isinstance(event, ClaimReleased | LeaseExpired):
         return event.key
     if not isinstance(event, ClaimGranted | TaskHandedOff):

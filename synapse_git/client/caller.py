@@ -1,4 +1,4 @@
-"""What code below the command line knows of the running command."""
+"""The interface through which code below the command line sees the running command."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from synapse_git.repo.checkout import Checkout
 
 
 class Caller(Protocol):
-    """Who asks which hub, from which checkout.
+    """The running command's agent, checkout and hub.
 
     ``agent`` and ``hub`` are resolved at first use and can raise, so a command that needs neither works without them.
     """

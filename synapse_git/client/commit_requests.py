@@ -35,7 +35,7 @@ class Terms(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class JointResult(msgspec.Struct, frozen=True):
-    """``maker`` has committed another agent's work with its own. ``report``: what that agent is told.
+    """The result for an agent whose work ``maker`` has committed with its own. ``report``: what it is told.
 
     ``writers``, ``files``: as in `commit --json`.
     """

@@ -26,7 +26,7 @@ class CurrentProject:
     """
 
     def __init__(self, caller: Caller, say: Callable[[str], None], namespace: str = "") -> None:
-        """``namespace``: the one to start from, if the command has read it already."""
+        """Read the checkout's project. ``namespace``: the one to start from, if the command has read it already."""
         self._caller = caller
         self._say = say
         self.namespace = namespace or caller.checkout.namespace()

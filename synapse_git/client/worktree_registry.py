@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class WorktreeRegistry:
-    """``layers_of``: what protects the worktree at a root, by the hub's names. ``say`` shows a note to the user."""
+    """Registers a command's worktree. ``layers_of`` lists what protects a root. ``say`` shows the user a note."""
 
     def __init__(self, caller: Caller, layers_of: Callable[[str], list[str]], say: Callable[[str], None]) -> None:
         self._caller = caller

@@ -24,7 +24,7 @@ MAIN_ID = "main"
 
 
 def lines_of(rows: Iterable[int]) -> Lines:
-    """``rows`` count from 0."""
+    """Convert ``rows``, which count from 0, to ranges of one line each."""
     return tuple((row + 1, row + 1) for row in sorted(rows))
 
 
@@ -103,7 +103,7 @@ class Break(msgspec.Struct, frozen=True):
 
     @property
     def subject(self) -> tuple[str, str, WirePath]:
-        """The same while it lasts, wherever its lines move."""
+        """A key that identifies the break, wherever its lines move."""
         return self.kind, self.name, self.path
 
 
@@ -121,8 +121,10 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Conflict(msgspec.Struct, frozen=True):
-    """It has either ``files`` that Git cannot merge, or ``breaks``. So two sides may have two of these.
+    """A conflict between two sides.
 
+    It has either ``files`` that Git cannot merge or ``breaks``, so a pair may have two.
+    So two sides may have two of these.
     ``ours``: a worktree or branch of this machine. ``since``: when a hub first found it, in Unix seconds, or 0.
     ``change``: None if the other side's lines are not on this machine, or were not looked for.
     """

@@ -72,7 +72,7 @@ def _matches(claim: Claim, wanted: dict[str, str]) -> bool:
 
 
 def cursor(text: str | None) -> TaskKey:
-    """The key after which a page of a listing begins. Raises: Rejected."""
+    """Decode a cursor into the key after which the next page begins. Raises: Rejected."""
     if not text:
         return ("", "")
     try:

@@ -27,7 +27,7 @@ from synapse_hub.team import dismissal
 
 
 async def send(services: Services, request: Request) -> Response:
-    """``POST /v2/messages``; ``seq`` of the answer is the message's number."""
+    """Store or forward a message (``POST /v2/messages``). ``seq`` of the answer is the message's number."""
     command = await read_command(services, request, SendMessage)
     if command.to:
         command = msgspec.structs.replace(command, to=addressee(services, command.to))
@@ -51,7 +51,7 @@ async def send(services: Services, request: Request) -> Response:
 
 
 async def messages(services: Services, request: Request) -> Response:
-    """``GET /v2/messages?agent=NAME&since_seq=SEQ``: what lies after the watermark, and after ``since_seq``."""
+    """List an agent's messages after its watermark and after ``since_seq`` (``GET /v2/messages``)."""
     given = filters(services, request, "agent", "since_seq")
     agent = agent_name(given.get("agent", ""))
     state, now = services.claims.state(), services.hub.now()
@@ -68,7 +68,7 @@ async def messages(services: Services, request: Request) -> Response:
 
 
 def count_unread(services: Services, agent: str) -> int:
-    """Count what `messages` would list. Every answer asks, so an empty mailbox is seen first."""
+    """Count what `messages` would list. Every response calls this, so an empty mailbox returns early."""
     now = services.hub.now()
     if not services.hub.state.mail.pending(agent, now):
         return 0
@@ -100,13 +100,13 @@ _NOBODY_NEAR = "*"
 
 
 def stranger(services: Services, name: str) -> dict[str, str]:
-    """A header for the answer where nobody called ``name`` was ever met, with those who may be meant; else none."""
+    """Build the header that says that no agent called ``name`` is known, with similar names. Empty if one is."""
     near = suggestions(services, name)
     return {} if near is None else {UNMET: _written(near)}
 
 
 def renamed(value: str, say: Callable[[str], str]) -> str:
-    """The value of such a header with everyone as ``say`` calls them."""
+    """Translate each name in the value of an `UNMET` header with ``say``."""
     return value if value == _NOBODY_NEAR else _written([say(unquote(name)) for name in value.split(",")])
 
 

@@ -40,7 +40,7 @@ _LONGEST_KEY = 255
 
 
 async def read_command(services: Services, request: Request, kind: type[C]) -> C:
-    """The body as a command, with who is asking. Raises: Rejected, InvalidScope."""
+    """Read the body as a command, and fill in who sent it. Raises: Rejected, InvalidScope."""
     command = await _decoded(request, kind)
     fields: dict[str, Any] = {}
     if agent := getattr(command, "agent", ""):
@@ -55,7 +55,7 @@ async def read_command(services: Services, request: Request, kind: type[C]) -> C
 
 
 async def read(request: Request, kind: type[B]) -> B:
-    """The body as ``kind``, checked. Raises: Rejected, InvalidScope."""
+    """Read and validate the body as ``kind``. Raises: Rejected, InvalidScope."""
     return checked(await _decoded(request, kind))
 
 
@@ -69,7 +69,7 @@ async def _decoded(request: Request, kind: type[B]) -> B:
 
 
 async def read_capped(request: Request) -> bytes:
-    """The whole body, at most `MAX_BODY_BYTES`. Raises: Rejected."""
+    """Read the whole body, up to `MAX_BODY_BYTES`. Raises: Rejected."""
     body, more = bytearray(), True
     while more:
         message = await request.receive()
@@ -95,7 +95,7 @@ def number(text: str, field: str, least: int = 0, most: int = 10**18 - 1) -> int
 
 
 def header(request: HTTPConnection, name: bytes) -> str | None:
-    """The first header of that name, in lower case. `Headers` goes through all of them each time it is asked."""
+    """Return the first header with this lower-case name. It caches, since `Headers` scans the list each time."""
     found = request.scope.get(_HEADERS)
     if found is None:
         found = request.scope[_HEADERS] = dict(reversed(request.scope["headers"]))
@@ -104,7 +104,7 @@ def header(request: HTTPConnection, name: bytes) -> str | None:
 
 
 def asker(request: Request) -> str:
-    """Whom a request is made for, by its own word: the header ``Synapse-Agent``, else its body; '' if it says none."""
+    """Return the agent that a request names: in the header ``Synapse-Agent``, else in its body; '' for none."""
     given = header(request, b"synapse-agent")
     return str(request.scope.get(ASKER, "")) if given is None else unquote(given, errors="replace")
 
@@ -116,15 +116,15 @@ def call_id(request: Request) -> str | None:
 
 
 def session_digest(request: HTTPConnection) -> str:
-    """The digest of the session secret that came along, '' if none did."""
+    """Hash the request's session secret; '' if it has none."""
     secret = header(request, b"synapse-session")
     return digest(secret) if secret else ""
 
 
 def given_key(request: Request) -> str:
-    """The idempotency key that came along, '' if none did. Raises: Rejected.
+    """Read the request's idempotency key; '' if it has none. Raises: Rejected.
 
-    Between hubs headers are signed, and hold ASCII only: any other key goes by its digest, here as at every owner.
+    Headers between hubs are signed, and must be ASCII. So every hub replaces any other key with its digest.
     """
     key = header(request, b"idempotency-key")
     if key is None:
@@ -170,12 +170,12 @@ async def disconnected(request: Request) -> None:
 
 
 def peer(request: HTTPConnection) -> str:
-    """The hub that asks, '' for a client of this machine."""
+    """Return the id of the hub that sent the request; '' for a client of this machine."""
     return str(request.scope.get(HUB, ""))
 
 
 def principal(request: HTTPConnection) -> str:
-    """What the asker's quota is charged to: the uid that the kernel names, or what its hub says. Spec: INV-ME-5."""
+    """Return whose quota the request counts against: the socket's uid, or whom its hub names. Spec: INV-ME-5."""
     if hub := peer(request):
         said = request.headers.get("synapse-principal", "")
         if not said or "/" in said or not said.isprintable() or len(said) > constants.MAX_NAME_BYTES:
@@ -188,7 +188,7 @@ def principal(request: HTTPConnection) -> str:
 
 
 def admit(request: HTTPConnection, state: State, agent: str, now: float) -> None:
-    """For what is answered without a decision. Raises: Rejected, where the name ``agent`` is another session's."""
+    """Raise `Rejected` if the name ``agent`` is bound to another session. For requests that bypass the writer."""
     if refused := impostor(state, agent, session_digest(request), now):
         raise Rejected.of(refused)
 
@@ -201,7 +201,7 @@ def in_order(services: Services, request: HTTPConnection, task: TaskKey) -> None
 
 
 def filters(services: Services, request: Request, *known: str) -> dict[str, str]:
-    """What a listing is narrowed by; an absent filter matches everything. Raises: Rejected."""
+    """Read a listing's filters from the query; an absent one matches everything. Raises: Rejected."""
     given = dict(request.query_params)
     if unknown := set(given) - set(known):
         raise Rejected("INVALID_REQUEST", f"unknown filter {min(unknown)}", f"Filters are {', '.join(known)}")
@@ -216,14 +216,14 @@ def own_user(request: Request) -> None:
 
 
 def other_hub(request: Request) -> str:
-    """The hub that asks. Raises: Rejected, where a client of this machine does."""
+    """Return the id of the hub that sent the request. Raises: Rejected, for a client of this machine."""
     if not peer(request):
         raise Rejected("NOT_AUTHORISED", "this route is for other hubs", "See the team here: GET /v2/team")
     return peer(request)
 
 
 async def while_connected(request: Request, asked: Coroutine[Any, Any, T]) -> T:
-    """The outcome of ``asked``, which is cancelled when the client goes away. Raises: ClientDisconnect."""
+    """Await ``asked``, and cancel it if the client disconnects. Raises: ClientDisconnect."""
     gone = asyncio.create_task(disconnected(request))
     task = asyncio.create_task(asked)
     try:

@@ -1,4 +1,4 @@
-"""Bodies of answers: plain documents, and problem documents for what was refused."""
+"""Build HTTP responses: JSON documents, and problem documents for refusals."""
 
 from __future__ import annotations
 
@@ -22,25 +22,25 @@ HEADERS = {"Synapse-Protocol": str(WIRE_PROTOCOL_VERSION), "Synapse-Hub-Version"
 
 
 def document(body: Mapping[str, Any], seq: int, now: float, headers: Mapping[str, str] | None = None) -> Response:
-    """200 with ``body`` and what it was decided at."""
+    """Answer 200 with ``body``, and the event number and time at which it was decided."""
     content = msgspec.json.encode({**body, "seq": seq, "now": now})
     return Response(content, media_type="application/json", headers={**HEADERS, **(headers or {})})
 
 
 def current(hub: Hub, body: Mapping[str, Any]) -> Response:
-    """200 with ``body``, as of the hub's present state."""
+    """Answer 200 with ``body``, and the hub's current event number and time."""
     return document(body, hub.state.seq, hub.now())
 
 
 def problem(refusal: Refusal, seq: int, now: float, status: int = 0) -> Response:
-    """A refusal as an answer. ``status``: another than its reason has."""
+    """Answer with a refusal's problem document. ``status`` overrides the status of its reason code."""
     body = problem_document(refusal, seq, now)
     body["status"] = status or body["status"]
     return Response(msgspec.json.encode(body), body["status"], media_type=PROBLEM_TYPE, headers=HEADERS)
 
 
 def of(answered: Answered, headers: Mapping[str, str] | None = None, **members: Any) -> Response:
-    """Whatever the hub decided; ``members`` are added to a positive answer."""
+    """Answer with the writer's decision. ``members`` are added to the body of a success."""
     outcome = answered.outcome
     if isinstance(outcome, Refusal):
         return problem(outcome, answered.seq, answered.now)
@@ -48,12 +48,12 @@ def of(answered: Answered, headers: Mapping[str, str] | None = None, **members: 
 
 
 def stream(events: AsyncIterator[bytes]) -> Response:
-    """Server-Sent Events, as they come."""
+    """Answer with a stream of Server-Sent Events."""
     return StreamingResponse(events, media_type="text/event-stream", headers={**HEADERS, "Cache-Control": "no-store"})
 
 
 def of_reply(hub: Hub, reply: Reply | Refusal) -> Response:
-    """``Synapse-Hub`` of the response is this hub, ``hub_id`` in it the owner."""
+    """Relay an owner's reply to the client. The header ``Synapse-Hub`` names this hub, ``hub_id`` the owner."""
     if isinstance(reply, Refusal):
         return problem(reply, hub.state.seq, hub.now())
     headers = {**HEADERS, "Synapse-Hub": hub.hub_id}

@@ -1,1 +1,1 @@
-"""What the hub knows and decides, pure: no clock, no I/O, no threads."""
+"""The hub's state and its decisions, as pure functions: no clock, no I/O, no threads."""

@@ -1,6 +1,7 @@
-"""Who is at work in a checkout, and which edits their tools have announced. Pure; instants are wall-clock seconds.
+"""Track who works in a checkout, and which edits their tools have announced. Times are wall-clock seconds.
 
-Whose a change is, only the edit history says. This serves the views, and keeps a claim from ending under an edit.
+This is pure. It serves the views, and keeps a claim from ending during an edit. Only the edit history says who made a
+change.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ class _Edit(NamedTuple):
 
 
 class Activity:
-    """``active``: when each agent was last at work here. ``foreign``: paths last changed against a claim."""
+    """The agents and announced edits of one checkout.
+
+    ``active``: when each agent last worked here. ``foreign``: the paths whose last change violated a claim.
+    """
 
     def __init__(self) -> None:
         self.active: dict[str, float] = {}
@@ -35,30 +39,34 @@ class Activity:
         self._edits: dict[tuple[str, str], _Edit] = {}
 
     def enter(self, agent: str, at: float) -> None:
+        """Record that ``agent`` worked here at the time ``at``."""
         self.active.pop(agent, None)
         self.active[agent] = at
         trim(self.active, _MAX_AGENTS)
 
     def leave(self, agent: str) -> None:
-        """The session of ``agent`` is over, and so are its subagents."""
+        """Forget ``agent`` and its subagents, since its session has ended."""
         self.active = {
             name: at for name, at in self.active.items() if name != agent and not agent_names.acts_for(agent, name)
         }
 
     def editing(self, path: str, agent: str, at: float) -> None:
+        """Record that ``agent`` is about to edit ``path``."""
         self._put(path, agent, _Edit(at, ended=False))
         self.enter(agent, at)
 
     def refused(self, path: str, agent: str) -> None:
-        """The announced edit will not be made: another agent was quicker."""
+        """Forget an announced edit that was refused, since another agent was quicker."""
         self._edits.pop((path, agent), None)
 
     def wrote(self, path: str, agent: str, at: float) -> None:
+        """Record that ``agent`` has finished an edit of ``path``."""
         begun = self._edits.get((path, agent))
         self._put(path, agent, _Edit(begun.start if begun and begun.is_pending(at) else at, ended=True))
         self.enter(agent, at)
 
     def changed(self, path: str, *, foreign: bool) -> None:
+        """Record whether the latest change of ``path`` violated a claim."""
         self.foreign.pop(path, None)
         if foreign:
             self.foreign[path] = None
@@ -70,7 +78,7 @@ class Activity:
         return tuple(agent for agent, one in edits if one and one.start - _CLOCK_STEP_S <= at and one.is_pending(at))
 
     def edited_since(self, agent: str, since: float, *, made_until: float = 0.0) -> list[str]:
-        """What ``agent`` has begun to edit since then, or was still to write.
+        """List the paths whose edit by ``agent`` began after ``since``, or was still pending then.
 
         ``made_until``: the edits that it has announced before that time are known to be over.
         """
@@ -89,7 +97,7 @@ class Activity:
         return bool(self.present(now)) or any(map(agent_names.is_session, self.active))
 
     def latest(self, most: int) -> dict[str, list[str]]:
-        """By agent, the paths among the last ``most`` edits, newest first."""
+        """Group the paths of the last ``most`` edits by agent, newest first."""
         found: dict[str, list[str]] = {}
         for path, agent in islice(reversed(self._edits), most):
             found.setdefault(agent, []).append(path)

@@ -1,6 +1,6 @@
-"""All that the journal stores, each a fact: what happened, and when.
+"""The events that the journal stores. Each says what happened, and when.
 
-Kinds and fields stay readable for ever; what is added has a default.
+Every later release must read these kinds and fields, so a new field needs a default.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ S = TypeVar("S", bound=msgspec.Struct)
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag_field="kind"):
-    """Base of all. ``at``: the lease clock's instant at which it was decided."""
+    """The base of all events. ``at``: when it was decided, by the lease clock."""
 
     at: float
 
 
 def kind_of(event: Event | type[Event]) -> str:
-    """The word by which the journal knows it."""
+    """Return the tag under which the journal stores this kind of event."""
     return str(event.__struct_config__.tag)
 
 
 def made_from(source: msgspec.Struct, kind: type[S], **fields: Any) -> S:
-    """A ``kind`` that says what ``source`` does, where their fields have the same name, and ``fields``."""
+    """Build a ``kind`` from the fields of ``source`` that have the same names, and from ``fields``."""
     said = {name: value for name, value in asdict(source).items() if name in kind.__struct_fields__}
     return kind(**said | fields)
 
@@ -42,7 +42,7 @@ def event_from(kind: type[E], command: msgspec.Struct, at: float, **fields: Any)
 
 
 class Holder(msgspec.Struct, frozen=True, gc=False):
-    """Who was in the way, in evidence."""
+    """A claim that blocked a change, as `Evidence` names it."""
 
     namespace: str
     task_id: str
@@ -50,7 +50,7 @@ class Holder(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def kind(self) -> ClaimKind:
-        """How the claim came about."""
+        """The kind of claim, such as typed or automatic."""
         return ClaimKind.of(self.task_id)
 
     @property
@@ -60,7 +60,7 @@ class Holder(msgspec.Struct, frozen=True, gc=False):
 
 
 class TaskEvent(Event, frozen=True):
-    """Base of what happened to a task that is or was held."""
+    """The base of events about a task that is or was held."""
 
     namespace: str
     task_id: str
@@ -72,9 +72,9 @@ class TaskEvent(Event, frozen=True):
 
 
 class Evidence(Event, frozen=True):
-    """Base of what is kept to be looked at, and touches no lease. Spec: INV-RR-3.
+    """The base of audit events, which change no lease. Spec: INV-RR-3.
 
-    ``paths``: the first of what ``agent`` wanted to change, or has changed; ``holders``: who was in the way.
+    ``paths``: the first paths that ``agent`` changed or tried to change. ``holders``: the claims on them.
     """
 
     agent: str
@@ -92,13 +92,13 @@ class ClaimGranted(Event, frozen=True, tag="claim_granted"):
 
 
 class LeaseExtended(TaskEvent, frozen=True, tag="lease_extended"):
-    """Activity moved the expiry; epoch and version stand."""
+    """A lease has a new expiry. Its epoch and version stay."""
 
     lease_expires_at: float
 
 
 class ClaimReleased(TaskEvent, frozen=True, tag="claim_released"):
-    """Given back, or taken away (``forced``) by ``by`` for the reason in ``reason_text``."""
+    """A claim was released, or taken away (``forced``) by ``by`` for the reason in ``reason_text``."""
 
     owner: str
     by: str
@@ -115,7 +115,7 @@ class TaskUpdated(TaskEvent, frozen=True, tag="task_updated"):
 
 
 class TaskHandedOff(Event, frozen=True, tag="task_handed_off"):
-    """``claim`` is the recipient's, with a fresh epoch. Spec: INV-CR-2."""
+    """A task has passed to another agent. ``claim`` is the recipient's, with a new epoch. Spec: INV-CR-2."""
 
     giver: str
     claim: Claim
@@ -143,7 +143,7 @@ class ClaimDenied(Evidence, frozen=True, tag="claim_denial"):
 
 
 def extensions(claims: Iterable[Claim], at: float) -> list[LeaseExtended]:
-    """What activity does to ``claims``."""
+    """Make the events that extend those of ``claims`` that are due for it."""
     moved = (claim for claim in claims if claim.wants_extension(at))
     return [event_from(LeaseExtended, claim, at, lease_expires_at=at + claim.ttl_s) for claim in moved]
 
@@ -199,8 +199,9 @@ class ForeignEditSeen(Evidence, frozen=True, tag="foreign_edit"):
 
 
 class WorkLost(Evidence, frozen=True, tag="work_lost"):
-    """``agent`` undid uncommitted work of ``owners``, which survives nowhere else. An empty name is the person's.
+    """An agent has discarded uncommitted work of ``owners``, which survives nowhere else.
 
+    An empty name is the person's.
     ``reason_text``: by which command; ``fix``: how it comes back, '' if the hub has put it back; ``entry``: its number
     in the edit history. ``approved``: the person had approved it.
     """
@@ -214,7 +215,7 @@ class WorkLost(Evidence, frozen=True, tag="work_lost"):
 
 
 class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):
-    """What a client says about a checkout: shown, never granted from.
+    """A client has registered a checkout. This is for display, and no grant depends on it.
 
     ``gone``: it leaves the register. This is a field, since a standby on an earlier release cannot read a new event.
     """
@@ -238,13 +239,13 @@ class NameBound(Event, frozen=True, tag="name_bound"):
 
 
 class NameDisconnected(Event, frozen=True, tag="name_disconnected"):
-    """The session of the name is gone. It may come back until the name's lease has run out."""
+    """The name's session has disconnected. It may come back until the name's lease has run out."""
 
     agent: str
 
 
 class NameReleased(Event, frozen=True, tag="name_released"):
-    """The session of the name gave it up: it is free at once. A key that is pinned to it stays pinned."""
+    """A session has released its name, which is free at once. A key that is pinned to it stays pinned."""
 
     agent: str
 
@@ -257,7 +258,7 @@ class NameReclaimed(Event, frozen=True, tag="name_reclaimed"):
 
 
 class KeyPinned(Event, frozen=True, tag="key_pinned"):
-    """From now on only who has this Ed25519 key (base64 of its 32 bytes) may bind the name."""
+    """An Ed25519 key (base64 of its 32 bytes) was pinned to a name. Only its owner may bind the name."""
 
     agent: str
     principal: str
@@ -268,12 +269,11 @@ NameEvent = NameBound | NameDisconnected | NameReleased | NameReclaimed | KeyPin
 
 
 class MessageSent(Event, frozen=True, tag="message_sent"):
-    """A message; its number is the event's own. ``to`` None: to everyone. Spec: INV-DG-1, INV-DG-3, INV-CK-1.
+    """A message was sent; to everyone if ``to`` is None. Spec: INV-DG-1, INV-DG-3, INV-CK-1.
 
-    ``delivered``: a session of the recipient was open then, which says nothing about its being read.
-    ``client_timestamp`` is the sender's word and orders nothing. ``about``: of the hub's own, what is not to be said
-    again for a while. ``origin``, ``number``: of one that came from another hub, which hub that was and under which
-    number, by which a copy is known.
+    Its number is that of the event. ``delivered``: the recipient had a session open, but may not have read it.
+    ``client_timestamp`` is unchecked, and orders nothing. ``about``: a hub's notice is not repeated for a while under
+    this key. ``origin``, ``number``: the hub that relayed it and its number there, to recognise duplicates.
     """
 
     sender: str
@@ -288,7 +288,7 @@ class MessageSent(Event, frozen=True, tag="message_sent"):
 
 
 class MessageAcknowledged(Event, frozen=True, tag="message_acknowledged"):
-    """``agent`` has what was said up to event ``seq``: its watermark. Spec: INV-DG-3."""
+    """An agent has read its messages up to the event ``seq``, its watermark. Spec: INV-DG-3."""
 
     agent: str
     seq: int
@@ -304,7 +304,7 @@ class NoteAdded(Event, frozen=True, tag="note_added"):
 
 
 class ResourceOffered(Event, frozen=True, tag="resource_offered"):
-    """Something others may use until ``expires_at``, by the lease clock."""
+    """An agent offers a resource to others until ``expires_at``, by the lease clock."""
 
     agent: str
     namespace: str
@@ -332,7 +332,7 @@ class CommandAnswered(Event, frozen=True, tag="command_answered"):
 
 
 class IncarnationStarted(Event, frozen=True, tag="incarnation_started"):
-    """The journal was imported or repaired: epochs go on above ``epoch``, and ``seq`` from ``first_seq``, this row."""
+    """The journal was imported or repaired. Epochs continue above ``epoch``, and this row is ``first_seq``."""
 
     incarnation: int
     epoch: int
@@ -341,7 +341,7 @@ class IncarnationStarted(Event, frozen=True, tag="incarnation_started"):
 
 
 class NamespaceGoverned(Event, frozen=True, tag="namespace_governed"):
-    """One hub grants in it: ``owner``, this one (``mine``) or a peer. Stands until it is freed. Spec: INV-MH-1."""
+    """A namespace has an owner, which is this hub if ``mine``. That holds until it is freed. Spec: INV-MH-1."""
 
     namespace: str
     owner: str
@@ -359,7 +359,7 @@ class NamespaceFreed(Event, frozen=True, tag="namespace_freed"):
 
 
 class OwnershipContested(Event, frozen=True, tag="ownership_contested"):
-    """The hub ``by`` says that it owns what another hub owns as far as this one knows. Spec: INV-CR-4."""
+    """The hub ``by`` claims to own a namespace for which this hub knows another owner. Spec: INV-CR-4."""
 
     namespace: str
     by: str
@@ -373,9 +373,9 @@ class OwnershipSettled(Event, frozen=True, tag="ownership_settled"):
 
 
 class ReportOwed(Event, frozen=True, tag="report_owed"):
-    """What went in here against claims that another hub grants: to be told to it as soon as it can be reached.
+    """A report is queued for a namespace's owner, about a change that went in against its claims.
 
-    ``route``: where it takes such reports, ``/v2/overrides`` or ``/v2/foreign_edits``; ``body``: what is sent there.
+    ``route``: ``/v2/overrides`` or ``/v2/foreign_edits``. ``body``: what is sent there once the owner is reachable.
     """
 
     namespace: str
@@ -400,7 +400,7 @@ class ClaimRevoked(TaskEvent, frozen=True, tag="claim_revoked"):
 
 
 class Retired(Event, frozen=True, tag=False):
-    """An event that changes nothing any more."""
+    """An event of an earlier release, which no longer changes the state."""
 
 
 class NamespaceCeded(Event, frozen=True, tag="namespace_ceded"):
@@ -412,7 +412,7 @@ class NamespaceCeded(Event, frozen=True, tag="namespace_ceded"):
 
 
 class NamespaceInherited(Event, frozen=True, tag="namespace_inherited"):
-    """This hub, ``owner``, was given the namespace by one that had stamped epochs up to ``epoch``."""
+    """This hub, ``owner``, has received the namespace from one that had issued epochs up to ``epoch``."""
 
     namespace: str
     owner: str

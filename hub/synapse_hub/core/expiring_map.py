@@ -1,4 +1,4 @@
-"""A persistent map that remembers in order of arrival, so that what is old can be let go at the front."""
+"""An immutable map that keeps its insertion order, so that the oldest entries can be evicted."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ V = TypeVar("V")
 
 
 class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
-    """``entries``: key → (place in the order, instant, value). ``order``: place → key, from ``first`` to ``next``."""
+    """A map whose entries each have a time, and are evicted by age or by count.
+
+    ``entries``: key → (position, time, value). ``order``: position → key, from ``first`` to ``next``.
+    """
 
     entries: Map[K, tuple[int, float, V]] = Map()
     order: Map[int, K] = Map()
@@ -27,7 +30,7 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
 
     @classmethod
     def of(cls, entries: Iterable[tuple[K, float, V]]) -> ExpiringMap[K, V]:
-        """With ``entries`` as `items` gives them."""
+        """Build a map from the result of `items`."""
         listed = list(entries)
         return cls(
             Map({key: (place, at, value) for place, (key, at, value) in enumerate(listed)}),
@@ -37,13 +40,14 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         )
 
     def items(self) -> Iterator[tuple[K, float, V]]:
-        """Each key with its instant and value, in order of arrival."""
+        """Yield each key with its time and value, oldest first."""
         for place in sorted(self.order):
             key = self.order[place]
             _, at, value = self.entries[key]
             yield key, at, value
 
     def get(self, key: K) -> tuple[float, V] | None:
+        """Return the time and value of ``key``, or None."""
         found = self.entries.get(key)
         return found and (found[1], found[2])
 
@@ -52,31 +56,31 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         return found[2] if found else default
 
     def lately(self, key: K, now: float, seconds: float) -> bool:
-        """Did ``key`` come less than ``seconds`` ago? See `near`."""
+        """Was ``key`` added less than ``seconds`` ago? See `near`."""
         found = self.entries.get(key)
         return found is not None and near(found[1], now, seconds)
 
     def has_room(self, now: float, keep_s: float, capacity: int) -> bool:
-        """Can another be put, where ``capacity`` are the most, and none that came less than ``keep_s`` ago may go?"""
+        """Can an entry be added within ``capacity``, without evicting one that is younger than ``keep_s``?"""
         if len(self) < capacity:
             return True
         return not near(self.oldest_at(now), now, keep_s)
 
     def oldest_at(self, default: float) -> float:
-        """When the oldest entry came; ``default`` if there is none."""
+        """Return the time of the oldest entry; ``default`` if there is none."""
         order = (self.order.get(place) for place in range(self.first, self.next))
         return next((self.entries[key][1] for key in order if key is not None), default)
 
     def put(
         self, key: K, at: float, value: V, *, keep_s: float = math.inf, capacity: float = math.inf
     ) -> ExpiringMap[K, V]:
-        """With ``key`` as the newest, without what came ``keep_s`` or longer before it or exceeds ``capacity``."""
+        """Return a copy with ``key`` as the newest entry. Older ones beyond ``keep_s`` or ``capacity`` are evicted."""
         return self.put_and_shed(key, at, value, keep_s=keep_s, capacity=capacity)[0]
 
     def put_and_shed(
         self, key: K, at: float, value: V, *, keep_s: float, capacity: float
     ) -> tuple[ExpiringMap[K, V], list[tuple[K, V]]]:
-        """As `put`, and what went."""
+        """Do as `put`, and also return the evicted entries."""
         entries, order = self.entries, self.order
         if (known := entries.get(key)) is not None:
             order = order.delete(known[0])
@@ -85,7 +89,7 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         return ExpiringMap(entries, order, self.first, self.next + 1)._shed(at - keep_s, capacity)
 
     def younger(self, keep_after: float) -> ExpiringMap[K, V]:
-        """Without what came at or before ``keep_after``."""
+        """Return a copy without the entries that were added at or before ``keep_after``."""
         return self._shed(keep_after, math.inf)[0]
 
     def _shed(self, keep_after: float, capacity: float) -> tuple[ExpiringMap[K, V], list[tuple[K, V]]]:
@@ -109,5 +113,5 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
 
 
 def near(at: float, now: float, seconds: float) -> bool:
-    """Is ``at`` less than ``seconds`` away? What a clock gone wild stamped is far, although it lies ahead."""
+    """Is ``at`` within ``seconds`` of ``now``? A time far in the future, from a wrong clock, counts as expired."""
     return abs(now - at) < seconds

@@ -1,4 +1,4 @@
-"""Which changes of files are edits of what somebody else has claimed. Pure."""
+"""Find the file changes that violate another agent's claim. Pure."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ class Seen(msgspec.Struct, frozen=True):
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """``agent`` changed a file in ``claim``: its holder, another agent, or `UNKNOWN`.
+    """A change of a file in ``claim``, and its author ``agent``: the holder, another agent, or `UNKNOWN`.
 
-    ``sure``: nothing that anybody may still say would change that. ``may_be_own``: as in `ForeignEditSeen`.
+    ``sure``: no later report can change the author. ``may_be_own``: as in `ForeignEditSeen`.
     """
 
     seen: Seen
@@ -67,8 +67,9 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 class Place(msgspec.Struct, frozen=True):
-    """A checkout: who is at work in it. ``settled``: whoever made a change has said so by now.
+    """The checkout in which changes are judged, and who works in it.
 
+    ``settled``: the author of a change has had the time to report it.
     ``clock_ahead``: how far the wall clock is ahead of the one that leases run on. ``person``: the user's name.
     ``edits_unannounced``: is this holder on this machine, and without hooks?
     """
@@ -84,7 +85,7 @@ class Place(msgspec.Struct, frozen=True):
 
 
 def find(place: Place, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator[Finding]:
-    """Who made those of ``changes`` that lie in a claim."""
+    """Attribute each of ``changes`` that lies in a claim to its author."""
     for seen in changes:
         claims = claims_at(seen.path)
         found = [finding for claim in claims if (finding := _judged(place, seen, claim))]
@@ -94,7 +95,7 @@ def find(place: Place, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator
 
 
 def claims_at(state: State, namespace: str, worktree: str, now: float) -> ClaimsAt:
-    """What is claimed at a path here, in the checkout itself or wherever its files count as well."""
+    """Make a function that finds the live claims on a path: in the checkout, or else in the shared tree."""
     trees = [(tree, state.tree(tree_key(namespace, tree))) for tree in (worktree, "")]
 
     def found(path: str) -> Sequence[Claim]:
@@ -108,7 +109,7 @@ def claims_at(state: State, namespace: str, worktree: str, now: float) -> Claims
 
 
 def _judged(place: Place, seen: Seen, claim: Claim) -> Finding | None:
-    """None: it does not matter. An agent is named only by its own word; whoever is alone is the one who edits."""
+    """Attribute one change; None if it does not matter. It is the holder's if nobody else works here."""
     if claim.kind is ClaimKind.LANDING:  # the tests of a landing write there
         return None
     takes_back_a_foreign_edit = seen.restored and seen.path in place.activity.foreign
@@ -132,7 +133,7 @@ def _has_hooks(agent: str) -> bool:
 
 
 def evidence(place: Place, findings: Iterable[Finding]) -> list[RecordEvent]:
-    """The commands that record the foreign ones of ``findings`` that are sure, one for each writer and holder."""
+    """Make the commands that record the foreign edits that are sure, one for each writer and holder."""
     groups: dict[tuple[str, str, bool], list[Finding]] = {}
     for finding in findings:
         if finding.foreign and finding.sure:

@@ -1,4 +1,4 @@
-"""What moves with a namespace from one hub to the next, and the next owner's decision to accept it. Pure."""
+"""Collect the state that moves with a namespace, and decide whether the next owner accepts it. Pure."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Holdings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class InheritNamespace(Command, frozen=True, kw_only=True):
-    """This hub, called ``owner``, succeeds ``giver`` as the owner of ``namespace`` in ``term``."""
+    """Make this hub, called ``owner``, the owner of ``namespace`` in ``term``, in place of ``giver``."""
 
     namespace: str
     owner: str
@@ -47,7 +47,7 @@ class InheritNamespace(Command, frozen=True, kw_only=True):
 
 
 def holdings_of(state: State, namespace: str, now: float) -> Holdings:
-    """All that the next owner of ``namespace`` needs to know."""
+    """Collect the state that the next owner of ``namespace`` needs."""
     claims = [claim for claim in state.claims.values() if claim.namespace == namespace]
     checkpoints = {task: data for (name, task), _, data in state.checkpoints.items() if name == namespace}
     checkpoints |= {one.task_id: one.checkpoint for one in claims if one.checkpoint is not None and not one.live(now)}

@@ -20,10 +20,10 @@ from synapse_hub.core.state import State
 
 
 def decide_send(state: State, command: SendMessage, now: float) -> Outcome:
-    """Stamp the message with ``now`` and keep it for those concerned. Spec: INV-CK-1.
+    """Stamp a message with ``now``, and store it for its recipients. Spec: INV-CK-1.
 
-    What comes from another hub is kept once, whatever that one repeats.
-    Refuses with QUOTA_EXCEEDED where it could be kept only by forgetting another that was promised to be.
+    A message that another hub repeats is stored once. Refuses with QUOTA_EXCEEDED if an unread message would have to be
+    dropped for it.
     """
     if command.origin and command.number <= state.mail.arrived.value((command.origin, command.to or ""), 0):
         return Decided([], {"timestamp": now, "delivered": False})
@@ -37,7 +37,7 @@ def decide_send(state: State, command: SendMessage, now: float) -> Outcome:
 
 
 def _full(mail: Mail, to: str, now: float) -> Refusal | None:
-    """Why no letter can be kept for ``to``, if none can."""
+    """Refuse a message for ``to`` if its inbox, or the hub's whole mailbox, is full."""
     kept_from = now - constants.LETTER_RETENTION_SECONDS
     letters = sum(not message.notice and message.sent.at > kept_from for message in mail.box(to))
     if letters >= constants.MAX_MAILBOX_LETTERS:
@@ -56,7 +56,7 @@ def _full(mail: Mail, to: str, now: float) -> Refusal | None:
 
 
 def decide_acknowledge(state: State, command: Acknowledge, now: float) -> Decided:
-    """Raise the agent's watermark to ``seq``, not beyond what there is, and never lower it. Spec: INV-DG-3."""
+    """Raise the agent's watermark to ``seq``, at most to the last event. It never falls. Spec: INV-DG-3."""
     before = state.mail.watermark(command.agent)
     upto = min(command.seq, state.seq)
     events = [MessageAcknowledged(at=now, agent=command.agent, seq=upto)] if upto > before else []
@@ -65,7 +65,7 @@ def decide_acknowledge(state: State, command: Acknowledge, now: float) -> Decide
 
 
 def decide_note(state: State, command: AddNote, now: float) -> Decided:
-    """Put it on the board. The same again, with nothing of the agent's in between, is the same note."""
+    """Add a note to the board, unless it repeats the agent's last one."""
     event, last = event_from(NoteAdded, command, now), state.board.said_last(command.agent)
     if last and replace(last, at=now) == event:
         return Decided([], asdict(last))
@@ -73,7 +73,7 @@ def decide_note(state: State, command: AddNote, now: float) -> Decided:
 
 
 def decide_offer(_: State, command: OfferResource, now: float) -> Decided:
-    """Offer it from now on for a while; offered again it lasts from now."""
+    """Offer a resource for ``ttl_s`` from now. A repeated offer replaces the earlier one."""
     ends = now + (command.ttl_s or constants.DEFAULT_RESOURCE_TTL_SECONDS)
     event = event_from(ResourceOffered, command, now, expires_at=ends)
     return Decided([event], offer_document(event))

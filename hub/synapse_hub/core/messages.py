@@ -1,7 +1,7 @@
-"""What agents tell each other: messages that wait to be read, notes on progress, and resources on offer.
+"""The state of unread messages, notes on progress, and resources on offer.
 
-Every table has its bound here, so that it is kept to live, in a replay and after a snapshot alike (Spec: INV-RR-2).
-Nothing is granted from any of it.
+Each table's limit is enforced here, so it also holds in a replay and after a snapshot (Spec: INV-RR-2). No grant
+depends on these tables.
 """
 
 from __future__ import annotations
@@ -25,13 +25,14 @@ from synapse_hub.core.persistent_map import Map
 
 
 class Message(msgspec.Struct, frozen=True, gc=False):
-    """``seq``: its number, that of its event."""
+    """A stored message. ``seq``: its number, which is that of its event."""
 
     seq: int
     sent: MessageSent
 
     @property
     def notice(self) -> bool:
+        """Did the hub itself send it?"""
         return self.sent.sender == constants.HUB_AGENT
 
     def document(self) -> dict[str, Any]:
@@ -40,11 +41,12 @@ class Message(msgspec.Struct, frozen=True, gc=False):
 
 
 class Mail(msgspec.Struct, frozen=True):
-    """``chat``: what went to everyone, oldest first. ``boxes``: recipient → what it has not acknowledged, oldest first.
+    """The messages that the hub keeps, and how far each agent has read.
 
-    ``letters`` and ``notices`` (those of the hub): number → recipient, for the bounds over all boxes. ``watermarks``:
-    agent → the number up to which it has acknowledged. ``noticed``: recipient and what it was told about of late.
-    ``arrived``: origin and recipient → the number up to which another hub's messages are here.
+    ``chat``: broadcasts, oldest first. ``boxes``: recipient → its unacknowledged messages, oldest first. ``letters``
+    (from agents) and ``notices`` (from the hub): number → recipient, for the limits over all boxes. ``watermarks``:
+    agent → the last number that it has acknowledged. ``noticed``: the recipients and subjects of recent notices.
+    ``arrived``: origin and recipient → the last number that another hub has relayed.
     """
 
     chat: tuple[Message, ...] = ()
@@ -59,11 +61,11 @@ class Mail(msgspec.Struct, frozen=True):
         return self.watermarks.value(agent, 0)
 
     def box(self, agent: str) -> tuple[Message, ...]:
-        """What was sent to ``agent`` alone and is not acknowledged."""
+        """Return the unacknowledged messages that were sent to ``agent`` alone."""
         return self.boxes.get(agent, ())
 
     def waiting(self, agent: str, now: float, after: int = 0) -> list[Message]:
-        """What ``agent`` has to read beyond its watermark and ``after``, in the hub's order."""
+        """List the messages for ``agent`` after its watermark and after the number ``after``, in order."""
         after = max(after, self.watermark(agent))
         found = [message for message in self.box(agent) if message.seq > after]
         for message in reversed(self.chat):
@@ -74,12 +76,12 @@ class Mail(msgspec.Struct, frozen=True):
         return sorted(found, key=lambda message: message.seq)
 
     def pending(self, agent: str, now: float) -> int:
-        """How many messages wait for ``agent``: a count of what was not acknowledged, no more. None for nobody."""
+        """Count the unacknowledged messages for ``agent``; 0 for an empty name."""
         return len(self.waiting(agent, now)) if agent else 0
 
 
 def delivered(mail: Mail, seq: int, sent: MessageSent) -> Mail:
-    """``mail`` with one more message. Total: at a bound the oldest goes, `core.messages` refuses before that."""
+    """Add a message to ``mail``. It never fails: a limit evicts the oldest, though `decide_send` refuses first."""
     message = Message(seq, sent)
     if sent.to is None:
         chat = (*mail.chat, message)[-constants.MAX_RETAINED_CHAT :]
@@ -98,7 +100,7 @@ def delivered(mail: Mail, seq: int, sent: MessageSent) -> Mail:
 
 
 def _enclosed(mail: Mail, message: Message, to: str) -> Mail:
-    """With ``message`` in its box. A box that is full makes room itself, before anybody else's has to."""
+    """Put ``message`` into its inbox. A full inbox drops its own oldest message before any other's."""
     notice = message.notice
     order, capacity, most = (
         (mail.notices, constants.MAX_NOTICES, constants.MAX_MAILBOX_NOTICES)
@@ -137,7 +139,7 @@ def _all_without(order: ExpiringMap[int, str], seqs: Iterable[int]) -> ExpiringM
 
 
 def acknowledged(mail: Mail, event: MessageAcknowledged) -> Mail:
-    """``mail`` after ``event``: the watermark rises or stays (Spec: INV-DG-3), what lies below it is done with."""
+    """Raise the agent's watermark, and drop its messages up to there. A watermark never falls (Spec: INV-DG-3)."""
     upto = max(event.seq, mail.watermark(event.agent))
     watermarks = mail.watermarks.put(event.agent, event.at, upto, capacity=constants.MAX_REMEMBERED_READERS)
     box = mail.box(event.agent)
@@ -156,7 +158,7 @@ def acknowledged(mail: Mail, event: MessageAcknowledged) -> Mail:
 
 
 class MailImage(msgspec.Struct, frozen=True):
-    """`Mail` as a snapshot holds it: every message that waits, in order, and the watermarks."""
+    """The form of `Mail` in a snapshot: every waiting message, in order, and the watermarks."""
 
     messages: list[Message] = []
     watermarks: list[tuple[str, float, int]] = []
@@ -165,13 +167,14 @@ class MailImage(msgspec.Struct, frozen=True):
 
 
 def image(mail: Mail) -> MailImage:
+    """Convert ``mail`` for a snapshot."""
     messages = [*mail.chat, *(message for box in mail.boxes.values() for message in box)]
     messages.sort(key=lambda message: message.seq)
     return MailImage(messages, list(mail.watermarks.items()), list(mail.noticed.items()), list(mail.arrived.items()))
 
 
 def restored(written: MailImage) -> Mail:
-    """The mail that was written down, within today's bounds."""
+    """Rebuild the mail from a snapshot, within today's limits."""
     mail = Mail()
     for message in written.messages:
         mail = delivered(mail, message.seq, message.sent)
@@ -190,7 +193,7 @@ def restored(written: MailImage) -> Mail:
 
 
 class Note(msgspec.Struct, frozen=True, gc=False):
-    """``seq``: its number, that of its event."""
+    """A stored note. ``seq``: its number, which is that of its event."""
 
     seq: int
     added: NoteAdded
@@ -200,13 +203,16 @@ class Note(msgspec.Struct, frozen=True, gc=False):
 
 
 class Board(msgspec.Struct, frozen=True):
-    """``notes`` and ``offers``, oldest first; an offer that ended may still stand there."""
+    """The notes and resource offers, oldest first. An expired offer may still be listed."""
 
     notes: tuple[Note, ...] = ()
     offers: tuple[ResourceOffered, ...] = ()
 
     def open_offers(self, now: float) -> Iterator[ResourceOffered]:
-        """Those that have not ended; what a clock gone wild offered has."""
+        """Yield the offers that have not expired.
+
+        One that ends impossibly late, by a wrong clock, counts as expired.
+        """
         return (offer for offer in self.offers if now < offer.expires_at <= now + constants.MAXIMUM_TTL_SECONDS)
 
     def said_last(self, agent: str) -> NoteAdded | None:
@@ -220,7 +226,7 @@ def offer_document(offer: ResourceOffered) -> dict[str, Any]:
 
 
 def noted(board: Board, seq: int, added: NoteAdded) -> Board:
-    """``board`` with one more note. The oldest goes: of the task, of the agent, of all."""
+    """Add a note to ``board``. The limits for a task, for an agent and for all each evict the oldest."""
     notes = [note for note in board.notes if note.added.at > added.at - constants.NOTE_RETENTION_SECONDS]
     notes.append(Note(seq, added))
     task = (added.namespace, added.task_id)
@@ -232,12 +238,12 @@ def noted(board: Board, seq: int, added: NoteAdded) -> Board:
 
 
 def offered(board: Board, offer: ResourceOffered) -> Board:
-    """``board`` with ``offer`` in the place of an earlier one of the same agent and name, and without what ended."""
+    """Add ``offer`` to ``board``, in place of the agent's earlier one of that name. Expired offers are dropped."""
     return replace(board, offers=(*_others(board, offer), offer)[-constants.MAX_RESOURCES :])
 
 
 def withdrawn(board: Board, event: ResourceWithdrawn) -> Board:
-    """``board`` without that offer, and without what ended."""
+    """Remove an offer from ``board``, and also those that have expired."""
     return replace(board, offers=tuple(_others(board, event)))
 
 
@@ -250,7 +256,7 @@ def _resource(one: ResourceOffered | ResourceWithdrawn) -> tuple[str, str, str]:
 
 
 def restored_board(notes: Iterable[Note], offers: Iterable[ResourceOffered]) -> Board:
-    """The board that was written down, within today's bounds."""
+    """Rebuild the board from a snapshot, within today's limits."""
     board = Board()
     for note in notes:
         board = noted(board, note.seq, note.added)

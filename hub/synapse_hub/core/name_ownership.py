@@ -1,4 +1,4 @@
-"""Names that sessions are bound to, keys that are pinned to names, and who may act under which.
+"""Decide which session may act under a name, and which key is pinned to it.
 
 A name is bound to the session that registered it first, told by a secret of which only the digest arrives here. It
 stays that session's for `DEFAULT_LEASE_OFFLINE_TTL` after it disconnected. Bounds are applied again by every event, so
@@ -31,7 +31,7 @@ from synapse_hub.core.state import State
 
 
 def impostor(state: State, agent: str, session: str, now: float) -> Refusal | None:
-    """NAME_OWNED where ``agent`` is bound to another session than the one with the digest ``session`` ('' for none)."""
+    """Refuse with NAME_OWNED if ``agent`` is bound to another session. ``session``: the caller's digest, or ''."""
     owner = state.names.owner(agent, now)
     if owner is None or owner.secret_sha256 == session:
         return None
@@ -39,7 +39,7 @@ def impostor(state: State, agent: str, session: str, now: float) -> Refusal | No
 
 
 def decide_bind(state: State, command: BindName, now: float) -> Outcome:
-    """Bind a name that is free, or let its session come back. A key that comes along is pinned, or must be the pinned.
+    """Bind a free name, or reconnect its session. A given key is pinned, or must match the pinned one.
 
     Refuses with NAME_OWNED (another session's), NOT_AUTHORISED (the pinned key is missing or another),
     QUOTA_EXCEEDED.
@@ -62,7 +62,7 @@ def decide_bind(state: State, command: BindName, now: float) -> Outcome:
 
 
 def decide_end(state: State, command: EndSessions, now: float) -> Decided:
-    """Write down which of these sessions are over; their names wait for them to come back."""
+    """Record that these sessions have disconnected. Their names stay reserved for a while."""
     gone = [
         agent
         for agent, secret in command.sessions
@@ -72,7 +72,7 @@ def decide_end(state: State, command: EndSessions, now: float) -> Decided:
 
 
 def decide_free(state: State, command: ReleaseName, now: float) -> Decided:
-    """Let a session give its name up; nothing where it has none."""
+    """Release a session's name, if it is bound."""
     owner = state.names.owner(command.agent, now)
     return Decided([NameReleased(at=now, agent=command.agent)] if owner else [], {"agent": command.agent})
 
@@ -119,7 +119,7 @@ def _unproven(command: BindName) -> Refusal:
 
 
 def _full(state: State, command: BindName, now: float, *, known: bool, pinned: bool) -> Refusal | None:
-    """QUOTA_EXCEEDED where a table has no room: what somebody may still rely on is not forgotten."""
+    """Refuse with QUOTA_EXCEEDED if a table is full of entries that sessions may still rely on."""
     live, absent, keys = state.names.live, state.names.absent, state.names.keys
     if not known and not absent.has_room(now, DEFAULT_LEASE_OFFLINE_TTL, MAX_BOUND_NAMES - len(live)):
         return Refusal("QUOTA_EXCEEDED", f"{MAX_BOUND_NAMES} names are bound already", "Try again later")

@@ -20,8 +20,9 @@ from synapse_hub.core.persistent_map import Map
 
 
 class Names(msgspec.Struct, frozen=True):
-    """``live``: name → the session that is connected; ``absent``: the one that was, by the instant it was last seen.
+    """The tables of bound names and pinned keys.
 
+    ``live``: name → its connected session. ``absent``: name → its disconnected session, with the time when that left.
     ``keys``: name → the key that was pinned to it, least recently used first.
     """
 
@@ -47,7 +48,7 @@ class Names(msgspec.Struct, frozen=True):
         return pinned[1].key if pinned else ""
 
     def after(self, event: NameEvent) -> Names:
-        """The tables after ``event``."""
+        """Return the tables with ``event`` applied."""
         agent, live, absent, keys = event.agent, self.live, self.absent, self.keys
         match event:
             case NameBound():

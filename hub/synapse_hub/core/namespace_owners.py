@@ -1,4 +1,4 @@
-"""What the journal keeps of teams: who owns which namespace, and what owners have yet to be told. Pure."""
+"""The journal's state of teams: who owns which namespace, and the reports that are queued for owners. Pure."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Team(msgspec.Struct, frozen=True):
 
 
 def forbidden(team: Team, namespace: str) -> Refusal | None:
-    """Why this hub must not grant in ``namespace``, whatever else is asked of it. Spec: INV-MH-1, INV-CR-4."""
+    """Refuse any command in a namespace that is contested, in transfer, or another hub's. Spec: INV-MH-1, INV-CR-4."""
     known = team.governed.get(namespace)
     if known is None:
         return None
@@ -64,7 +64,7 @@ def forbidden(team: Team, namespace: str) -> Refusal | None:
 
 
 def in_transit(namespace: str, known: Governed) -> Refusal:
-    """The answer while a transfer is under way."""
+    """Refuse a command in a namespace that is being transferred."""
     return Refusal(
         "OWNER_UNREACHABLE",
         f"{namespace} is being transferred to {known.owner}, and no claims are granted meanwhile",
@@ -88,7 +88,7 @@ def contested(namespace: str, known: Governed) -> Refusal:
 def report_for_owner(
     team: Team, said: commands.RecordOverride | events.ForeignEditSeen, now: float
 ) -> list[events.ReportOwed]:
-    """What another hub has to hear of something that is about to be recorded here, if one has."""
+    """Queue a report of an override or a foreign edit, if another hub owns its namespace."""
     if not team.elsewhere(said.namespace):
         return []
     route, body = "/v2/overrides", msgspec.structs.asdict(said)
@@ -106,7 +106,7 @@ def report_for_owner(
 
 
 def with_report(team: Team, number: int, event: events.ReportOwed | events.ReportSettled) -> Team:
-    """``team`` after the event ``number``. Where there are too many reports the oldest goes."""
+    """Apply the event ``number`` to the queue of reports. A full queue drops its oldest."""
     if isinstance(event, events.ReportSettled):
         return msgspec.structs.replace(team, reports=team.reports.without(event.number))
     reports = team.reports.put(number, event.at, event, keep_s=LETTER_RETENTION_SECONDS, capacity=MAX_UNSENT_REPORTS)
@@ -114,7 +114,7 @@ def with_report(team: Team, number: int, event: events.ReportOwed | events.Repor
 
 
 def with_ownership(team: Team, event: events.OwnershipEvent) -> Team:
-    """``team`` after ``event``. Only who contested a namespace can settle that, and no owner its own. Spec: INV-CR-4"""
+    """Apply an ownership event. Only a hub that contested a namespace can end its contest. Spec: INV-CR-4"""
     namespace, governed = event.namespace, team.governed
     known = governed.get(namespace)
     entry: Governed | None
@@ -138,7 +138,7 @@ def with_ownership(team: Team, event: events.OwnershipEvent) -> Team:
 
 
 def _governed(known: Governed | None, event: events.NamespaceGoverned) -> Governed:
-    """What hub.toml says counts, unless a transfer has overtaken it. Spec: INV-MH-1."""
+    """Take the owner from hub.toml, unless the journal knows a later transfer. Spec: INV-MH-1."""
     term = event.term or 0
     entry = Governed(event.owner, event.mine, event.remotes, event.exclusion, term=term)
     if known is None:

@@ -15,7 +15,7 @@ class WithdrawResource(Acting, frozen=True, kw_only=True):
 
 
 def decide_withdraw(state: State, command: WithdrawResource, now: float) -> Outcome:
-    """Answers with the offer as it was. Refuses with NOT_HELD if the agent offers no such thing."""
+    """Withdraw an offer, and answer with it. Refuses with NOT_HELD if the agent offers no such thing."""
     for offer in state.board.open_offers(now):
         if (offer.agent, offer.namespace, offer.name) == (command.agent, command.namespace, command.name):
             return Decided([event_from(ResourceWithdrawn, command, now)], offer_document(offer))

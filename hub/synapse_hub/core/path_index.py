@@ -1,7 +1,7 @@
-"""The index of claimed paths: which claims overlap a path, without a look at the others.
+"""An immutable trie of claimed paths, to find the claims that overlap a path without a scan.
 
-Each node stands for a path at which, or beneath which, something is claimed. A change copies the nodes from the root to
-the path and shares the rest, so a reader keeps its own version for nothing.
+Each node is a path that is claimed, or has claims beneath it. A change copies the nodes from the root to the path and
+shares the rest, so a reader keeps its own version at no cost.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from synapse_hub.core.persistent_map import Map
 
 
 class Node(msgspec.Struct, frozen=True, gc=False):
-    """``here``: the claims on this very path, sorted."""
+    """One path in the trie. ``here``: the claims on exactly this path, sorted."""
 
     here: tuple[TaskKey, ...]
     children: Map[str, Node]
@@ -27,7 +27,7 @@ EMPTY = Node((), Map())
 
 
 def change(node: Node, path: str, key: TaskKey, *, claimed: bool) -> Node:
-    """The tree with the claim ``key`` at ``path``, or without it; `EMPTY` where nothing is left."""
+    """Return the trie with the claim ``key`` added at ``path``, or removed from it; `EMPTY` if nothing is left."""
     trail = []
     for name in path.split("/") if path else ():
         trail.append((node, name))
@@ -41,7 +41,7 @@ def change(node: Node, path: str, key: TaskKey, *, claimed: bool) -> Node:
 
 
 def find(node: Node, path: str) -> tuple[tuple[TaskKey, ...], Node]:
-    """The claims that cover ``path``, the outermost first, and its node."""
+    """Return the claims that cover ``path``, the outermost first, and its node."""
     covering = node.here
     for name in path.split("/") if path else ():
         node = node.children.get(name, EMPTY)
@@ -52,7 +52,7 @@ def find(node: Node, path: str) -> tuple[tuple[TaskKey, ...], Node]:
 
 
 def beneath(node: Node) -> Iterator[TaskKey]:
-    """The claims on what is in a directory."""
+    """Yield the claims on paths inside a directory."""
     pending = [node]
     while pending:
         for child in pending.pop().children.values():
@@ -61,7 +61,7 @@ def beneath(node: Node) -> Iterator[TaskKey]:
 
 
 def overlapping(root: Node, path: str) -> Iterable[TaskKey]:
-    """Above ``path`` first, then at it, then beneath. A claim of several paths may come more than once.
+    """Yield the claims above ``path``, at it, and beneath it. A claim of several paths may come more than once.
 
     Spec: INV-ME-2, INV-ME-4
     """
@@ -75,6 +75,6 @@ def keys(root: Node) -> set[TaskKey]:
 
 
 def near(root: Node, paths: Iterable[str]) -> list[str]:
-    """Those of ``paths`` in whose directory, or above it, anything is claimed. The others are free for everybody."""
+    """Select the ``paths`` whose directory overlaps any claim. The others are free for everybody."""
     claimed = cache(lambda directory: any(overlapping(root, directory)))
     return [path for path in paths if claimed(path.rpartition("/")[0])]

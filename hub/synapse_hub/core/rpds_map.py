@@ -13,7 +13,7 @@ D = TypeVar("D")
 
 
 class Map(Mapping[K, V]):
-    """`set` and `delete` return a new map, which shares its unchanged parts with this one."""
+    """An immutable mapping. `set` and `delete` return a new one, which shares its unchanged parts."""
 
     __slots__ = ("_trie",)
 
@@ -24,7 +24,7 @@ class Map(Mapping[K, V]):
         return Map(self._trie.insert(key, value))
 
     def delete(self, key: K) -> Map[K, V]:
-        """Raises: KeyError."""
+        """Return a copy without ``key``. Raises: KeyError."""
         return Map(self._trie.remove(key))
 
     def __getitem__(self, key: K) -> V:

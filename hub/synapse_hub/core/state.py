@@ -1,4 +1,4 @@
-"""All that the hub knows, immutable, and `apply`, the only way in which it changes.
+"""The hub's immutable state, and `apply`, the only way in which it changes.
 
 `apply` is total, reads no clock and does no I/O: replaying the journal through it rebuilds the same state
 (Spec: INV-RR-1), and readers keep whatever version they hold.
@@ -61,11 +61,11 @@ class State(msgspec.Struct, frozen=True):
         return self.trees.get(key, path_index.EMPTY)
 
     def holders(self, tree: TreeKey) -> Iterator[str]:
-        """Who has a claim in a tree, once for each path."""
+        """Yield the owner of each claim in a tree, once for each path."""
         return (self.claims[key].owner for key in path_index.overlapping(self.tree(tree), ""))
 
     def live(self, key: TaskKey, now: float) -> Claim | None:
-        """The claim on a task unless its lease is over, written down as expired or not."""
+        """Return the claim on a task, or None if its lease has run out, even before that is recorded."""
         claim = self.claims.get(key)
         return claim if claim is not None and claim.live(now) else None
 
@@ -74,20 +74,20 @@ class State(msgspec.Struct, frozen=True):
         return [claim for key in sorted(path_index.keys(self.tree(tree))) if (claim := self.live(key, now))]
 
     def owned(self, agent: str, now: float) -> Iterator[Claim]:
-        """The live claims of ``agent``, but for those that were taken away."""
+        """Yield the live claims of ``agent``, except revoked ones."""
         for key in self.by_owner.get(agent, Map()):
             if (claim := self.live(key, now)) and not claim.revoked:
                 yield claim
 
     def charged(self, principal: str, now: float) -> int:
-        """How many live claims ``principal`` pays for."""
+        """Count the live claims that count against the quota of ``principal``."""
         return sum(self.claims[key].live(now) for key in self.by_principal.get(principal, Map()))
 
     def quiet_s(self, claim: Claim, now: float) -> float:
-        """For how many seconds, at least, the holder has shown nothing; 0 where that is under `QUIET_HOLDER_SECONDS`.
+        """Return the least number of seconds that the holder has been idle; 0 if under `QUIET_HOLDER_SECONDS`.
 
-        Work moves the end of a lease only once some of it has run, so before that it may have been seen a moment ago. A
-        session that ended since tells more.
+        Activity extends a lease only after part of it has passed, so the holder may have been active until then. If its
+        session has disconnected since, that time counts.
         """
         if claim.owner in self.names.live or claim.revoked:  # a revocation moves the end too
             return 0.0
@@ -113,7 +113,7 @@ class State(msgspec.Struct, frozen=True):
 
 
 def apply(state: State, event: events.Event) -> State:
-    """``state`` after ``event``. Total: an event about a claim that is not there changes nothing but ``seq``."""
+    """Return the state after ``event``. It never fails: an event about a missing claim only advances ``seq``."""
     seq = event.first_seq if isinstance(event, events.IncarnationStarted) else state.seq + 1
     return replace(_change(state, event), seq=seq, last_at=event.at)
 
@@ -188,7 +188,7 @@ def _drop(state: State, key: TaskKey) -> State:
 
 
 def with_claim(state: State, key: TaskKey, claim: Claim | None) -> State:
-    """``state`` with ``claim`` on the task ``key``, or with none. What an index knows of both stays as it is."""
+    """Set the claim on the task ``key``, or remove it with None, and update the indexes."""
     known, trees = state.claims.get(key), state.trees
     before, after = _places(known), _places(claim)
     for tree, path in before ^ after:
@@ -211,7 +211,7 @@ def _places(claim: Claim | None) -> set[tuple[TreeKey, str]]:
 
 
 def _regrouped(groups: Groups, key: TaskKey, before: str | None, after: str | None) -> Groups:
-    """``groups`` with ``key`` in the one called ``after`` instead of ``before``; None is none."""
+    """Move ``key`` from the group ``before`` to the group ``after``. None stands for no group."""
     if before == after:
         return groups
     if after is not None:
@@ -228,7 +228,7 @@ def _amend(state: State, event: events.TaskEvent, **fields: Any) -> State:
 
 
 def _retain(state: State, key: TaskKey, at: float) -> State:
-    """Without the claim, but with its checkpoint for whoever comes next. Spec: INV-LL-2, INV-CR-3."""
+    """Drop a claim, but keep its checkpoint for the next holder. Spec: INV-LL-2, INV-CR-3."""
     claim = state.claims.get(key)
     state = _drop(state, key)
     if claim and claim.process and texts.is_chosen(claim.task_id):
@@ -245,7 +245,7 @@ def _keep_checkpoint(state: State, key: TaskKey, at: float, data: Any) -> State:
 
 
 def _cede(state: State, event: events.NamespaceCeded) -> State:
-    """Without the claims and checkpoints of the namespace, unless it has come back since."""
+    """Drop the claims and checkpoints of a transferred namespace, unless it has come back since."""
     if state.team.is_outdated(event.namespace, event.term):
         return state
     checkpoints = state.checkpoints
@@ -267,7 +267,7 @@ def _remember_evidence(state: State, event: events.Evidence) -> State:
 
 
 def denial_key(event: events.Evidence) -> str:
-    """Evidence that says the same within a minute is one event."""
+    """Make the key under which equal evidence within a minute is recorded only once."""
     match event:
         case events.ClaimDenied(waits=True):
             what = f"wait for {event.task_id}"

@@ -95,7 +95,7 @@ def follow(base: Snapshot | None, records: Iterator[Record]) -> Intact:
 
 
 def mark_of(directory: str) -> Mark | None:
-    """The mark in ``directory``, or None."""
+    """Read the high-water mark in ``directory``; None if there is none."""
     path = os.path.join(directory, "journal.mark")
     if not os.path.exists(path):
         return None
@@ -189,7 +189,7 @@ def _attach(copy: sqlite3.Connection, attached: Mapping[str, bytes]) -> None:
 
 
 def attachments(source: str) -> dict[str, bytes]:
-    """The files that `export` stored in ``source``, by name. Raises: ArchiveError."""
+    """Read the files that `export` stored in ``source``, by name. Raises: ArchiveError."""
     with _source_errors(source):
         if json_lines_export.is_one(source):
             return {}

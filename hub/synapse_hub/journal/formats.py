@@ -27,6 +27,6 @@ class NewerFormat(ValueError):
 
 
 def check(what: str, found: int, supported: int) -> None:
-    """Raises: NewerFormat, if ``found`` is above ``supported``."""
+    """Raise `NewerFormat` if the format ``found`` is above ``supported``."""
     if found > supported:
         raise NewerFormat(f"{what} has format {found}, and {supported} is the newest known here")

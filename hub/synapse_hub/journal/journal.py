@@ -263,7 +263,10 @@ ID_FILE = "hub.id"
 
 
 class Mark(msgspec.Struct, frozen=True):
-    """``seq``, ``epoch``: the highest acknowledged; ``head``: that row's hash, in hex; ``turn``: counts the writes."""
+    """The high-water mark: the last event that was acknowledged.
+
+    ``seq``, ``epoch``: the highest so far. ``head``: that row's hash, in hex. ``turn``: counts the writes.
+    """
 
     hub_id: str
     incarnation: int

@@ -19,7 +19,7 @@ from synapse_hub.journal.rows_and_snapshots import Record, Snapshot
 
 
 class Export(NamedTuple):
-    """``mark``: the hub's id, and the event at which ``rows`` must end."""
+    """A parsed export. ``mark``: the hub's id, and the event at which ``rows`` must end."""
 
     mark: Mark
     base: Snapshot | None

@@ -42,7 +42,7 @@ class Record(msgspec.Struct, frozen=True, gc=False):
     hash: bytes
 
     def event(self) -> Event:
-        """Raises: NewerFormat, if the kind is unknown; UnknownEvent, if the body does not fit its kind."""
+        """Decode the row's event. Raises: NewerFormat for an unknown kind, UnknownEvent for an invalid body."""
         kind = KINDS.get(self.kind)
         if kind is None:
             raise formats.NewerFormat(f"event {self.seq} of the journal is of the unknown kind {self.kind}")
@@ -73,7 +73,7 @@ def chain(previous: bytes, seq: int, incarnation: int, batch: str, kind: str, bo
 
 
 class Snapshot(msgspec.Struct, frozen=True):
-    """``body`` encodes the state after event ``seq``, whose hash is ``head``; ``digest`` is the body's SHA-256."""
+    """The state after the event ``seq``, whose hash is ``head``, encoded in ``body``. ``digest``: its SHA-256."""
 
     seq: int
     head: bytes
@@ -85,7 +85,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         return hashlib.sha256(self.body).digest() == self.digest
 
     def check_format(self) -> None:
-        """Raises: NewerFormat. A body that cannot be parsed passes, for `restore` to fail on."""
+        """Raise `NewerFormat` if a later release wrote it. A body that cannot be parsed is left to `restore`."""
         with suppress(msgspec.MsgspecError):
             found = msgspec.json.decode(self.body, type=_Marker).format
             formats.check(f"the journal's snapshot at event {self.seq}", found, formats.SNAPSHOT)

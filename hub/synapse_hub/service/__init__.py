@@ -1,1 +1,1 @@
-"""What the hub offers, as Python calls that return values. The routes and the guard are its two callers."""
+"""The hub's operations, as Python calls that return values. The routes and the guard call them."""

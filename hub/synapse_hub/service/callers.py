@@ -1,4 +1,4 @@
-"""Who is asking, what its agents are called here, and which hub decides for it.
+"""Translate a caller's names for agents, and find the hub that decides its request.
 
 At the owner of a namespace, an agent's name belongs to the hub that it came through.
 """
@@ -13,16 +13,20 @@ from synapse_hub.service.services import Services
 
 
 def digest(secret: str) -> str:
-    """What the hub keeps of a secret: its SHA-256, in hexadecimal."""
+    """Hash a secret with SHA-256, in hexadecimal. The hub stores only that."""
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
 def of_user(uid: int) -> str:
+    """Return the principal of a user of this machine."""
     return f"uid:{uid}"
 
 
 def named(services: Services, hub: str, name: str) -> str:
-    """The local name of an agent that the caller speaks for. ``hub``: the calling hub, or ''. Raises: Rejected."""
+    """Translate the name that a caller acts under to its name here.
+
+    ``hub``: the calling hub, or ''. Raises: Rejected.
+    """
     if home := hub or services.team.id:
         name = name.removeprefix(f"{home}/")
     agent_name(name)
@@ -38,14 +42,14 @@ def named(services: Services, hub: str, name: str) -> str:
 
 
 def recipient(services: Services, hub: str, name: str) -> str:
-    """An agent that the asker means, as it is called here. Raises: Rejected."""
+    """Translate the name of a recipient to its name here. Raises: Rejected."""
     meant = services.team.names.meant(name, hub)
     agent_name(min(name, meant, key=len), "to")  # without the name of its hub it has to be one as well
     return meant
 
 
 def owner(services: Services, hub: str, namespace: str) -> str:
-    """The peer that decides in ``namespace``, '' where this hub does; ``hub``: the one that asks, or ''.
+    """Find the peer that decides in ``namespace``; '' if this hub does. ``hub``: the calling hub, or ''.
 
     Raises:
         Rejected: UNGOVERNED or CONTESTED; to another hub NOT_AUTHORISED, unless it is a member where this one owns.

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 
 
 class Changes:
-    """Belongs to the event loop."""
+    """Tells its subscribers that the writer has published events. On the event loop only."""
 
     def __init__(self) -> None:
         self._followers: set[asyncio.Event] = set()
@@ -21,7 +21,7 @@ class Changes:
             event.set()
 
     async def follow(self, idle_s: float) -> AsyncIterator[bool]:
-        """True after each publication, False after ``idle_s`` without one; the first at once."""
+        """Yield True at once and after each publication, and False after ``idle_s`` without one."""
         event = asyncio.Event()
         self._followers.add(event)
         try:

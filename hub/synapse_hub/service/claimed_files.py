@@ -1,4 +1,4 @@
-"""Edits of claimed files: a holder's own extend its lease, anybody else's go on record."""
+"""Handle edits of claimed files: the holder's extend its lease, and anybody else's are recorded."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _MAX_AHEAD_OF_FEED = 1000
 async def judge(
     services: Services, namespace: str, worktree: str, changes: Sequence[Seen], *, settled: bool = True
 ) -> list[Finding]:
-    """The edits among ``changes`` of what somebody else has claimed. ``settled``: see `Place`."""
+    """Record and return the ``changes`` that violate a claim. ``settled``: see `Place`."""
     state, now, moment = services.hub.state, services.hub.now(), time.time()
     tree = tree_key(namespace, worktree)
     activity = services.checkouts.activity(tree)

@@ -15,7 +15,7 @@ from synapse_hub.writer import Answered
 async def query_with_consent(
     services: Services, consent: PersonsConsent, query: Question, paths: Sequence[str], principal: str
 ) -> Judgement:
-    """A refusal has ``questions`` if a yes to those is all that the agent lacks. Raises: Rejected."""
+    """Judge a query. A refusal has ``questions`` if the agent lacks only their approval. Raises: Rejected."""
 
     async def judge(outranks: Callable[[str], bool] | None) -> Judgement:
         trial = QueryTrial(services, query, Caller(principal, outranks=outranks))

@@ -19,7 +19,7 @@ B = TypeVar("B", bound=Body)
 
 
 def finite(value: object, default: T) -> float | T:
-    """``value`` as a finite number, else ``default``: text, booleans, null, NaN and infinities are no numbers."""
+    """Convert ``value`` to a finite number. Text, booleans, null, NaN and infinities give ``default``."""
     if isinstance(value, bool) or not isinstance(value, int | float):
         return default
     try:
@@ -30,12 +30,12 @@ def finite(value: object, default: T) -> float | T:
 
 
 def clamp_ttl(requested: object, default: float = constants.DEFAULT_TTL_SECONDS) -> float:
-    """A requested length inside the window; what is no finite number means the default. Spec: INV-LL-3."""
+    """Clamp a lease's length to its limits. Anything but a finite number gives the default. Spec: INV-LL-3."""
     return min(max(finite(requested, default), constants.MINIMUM_TTL_SECONDS), constants.MAXIMUM_TTL_SECONDS)
 
 
 def agent_name(name: str, field: str = "agent") -> str:
-    """``name`` if an agent may be called so. Raises: Rejected."""
+    """Validate the name of an agent, and return it. Raises: Rejected."""
     if name.strip().casefold() == constants.HUB_AGENT:
         raise Rejected(
             "NAME_OWNED", f"{constants.HUB_AGENT} is the name the hub itself speaks under", "Use another name"
@@ -51,12 +51,12 @@ def _word(text: str, field: str) -> str:
 
 
 def label(text: str, field: str) -> str:
-    """A word that may be empty. Raises: Rejected."""
+    """Validate a short printable text that may be empty, and return it. Raises: Rejected."""
     return text and _word(text, field)
 
 
 def remark(text: str, field: str) -> str:
-    """Free text of a person or agent. Raises: Rejected."""
+    """Check the length of a free text, and return it as valid UTF-8. Raises: Rejected."""
     if len(text.encode("utf-8", "replace")) > constants.MAX_NOTE_BYTES:
         raise Rejected("INVALID_REQUEST", f"{field} is over {constants.MAX_NOTE_BYTES} bytes", "Shorten it")
     return text.encode("utf-8", "replace").decode()
@@ -79,7 +79,7 @@ def _message(body: str, field: str) -> str:
 
 
 def _storable(data: Any, field: str) -> Any:
-    """``data`` if the journal gives it back as it came: no NaN, no infinity. Raises: Rejected."""
+    """Check that ``data`` survives a round trip through JSON, and return it. Raises: Rejected."""
     try:
         if msgspec.json.decode(msgspec.json.encode(data)) == data:
             return data
@@ -125,9 +125,9 @@ _EXCEPTIONS: dict[type[Body], dict[str, Callable[[Any, str], Any]]] = {
 
 
 def checked(body: B, **known: Any) -> B:
-    """``body`` with its fields in the form in which they are decided on. Raises: Rejected, InvalidScope.
+    """Validate and normalise the fields of ``body``. Raises: Rejected, InvalidScope.
 
-    ``known``: fields that are in it already.
+    ``known``: fields to set, which are checked already.
     """
     for name, default, check in _checks(type(body)):
         if name not in known and (value := getattr(body, name)) != default:

@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 def parse(raw: bytes, kind: type[T]) -> T:
-    """JSON as ``kind``, without unknown fields. Raises: Rejected, InvalidScope."""
+    """Decode JSON as ``kind``, with a limit on its depth. Raises: Rejected, InvalidScope."""
     if raw.count(b"[") + raw.count(b"{") > constants.MAX_JSON_DEPTH and _too_deep(raw):
         raise Rejected("INVALID_REQUEST", f"the body is nested deeper than {constants.MAX_JSON_DEPTH}")
     try:
@@ -26,7 +26,7 @@ def parse(raw: bytes, kind: type[T]) -> T:
 
 
 def _parse_leniently(raw: bytes, kind: type[T]) -> T:
-    """With numbers that are not finite (Spec: INV-LL-3), and with paths that are not UTF-8."""
+    """Decode JSON that has numbers that are not finite (Spec: INV-LL-3), or paths that are not UTF-8."""
     try:
         document = json.loads(raw)
         # It lets lone surrogates through, which no later writer of this document could put down.

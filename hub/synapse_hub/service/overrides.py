@@ -29,7 +29,7 @@ log = logging.getLogger("synapse_hub")
 
 
 def keyed(command: RecordOverride, principal: str, key: str) -> Command:
-    """Under ``key``, if there is one, the same whichever way it comes, and when. Spec: INV-CR-1."""
+    """Wrap an override in its idempotency key, if any. A sent and a spooled copy are equal. Spec: INV-CR-1."""
     if not key:
         return command
     said = msgspec.json.encode(replace(command, spooled_at=None, paths=repo_paths.paths_to_wire(command.paths)))
@@ -38,7 +38,7 @@ def keyed(command: RecordOverride, principal: str, key: str) -> Command:
 
 
 def _spooled(path: str, raw: bytes) -> RecordOverride:
-    """Unlike a request, a stored file may have unknown fields. Raises: NewerFormat, Rejected, InvalidScope."""
+    """Parse a spooled override, ignoring unknown fields. Raises: NewerFormat, Rejected, InvalidScope."""
     stored = parse(raw, dict[str, Any])
     formats.check(path, msgspec.convert(stored.get("format", 1), int), _SPOOL_FORMAT)
     known = {name: value for name, value in stored.items() if name in RecordOverride.__struct_fields__}

@@ -9,7 +9,7 @@ from synapse_hub.core.refusals import Refusal
 
 
 def problem_document(refusal: Refusal, seq: int, now: float) -> dict[str, Any]:
-    """A refusal as RFC 9457 has it."""
+    """Format a refusal as a problem document of RFC 9457."""
     body: dict[str, Any] = {
         "type": f"urn:synapse-git:reason:{refusal.reason}",
         "title": refusal.reason.replace("_", " ").capitalize(),

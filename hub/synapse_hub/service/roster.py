@@ -1,4 +1,4 @@
-"""Who is connected: the links of each session, and what the hub is told when they come and go.
+"""Track the connections of each session, and tell the writer when a session's last one closes.
 
 Belongs to the event loop. Which session a name is bound to is durable, and decided in `core/name_ownership.py`.
 """
@@ -35,12 +35,13 @@ class Link:
         return (self.agent, self.secret_sha256)
 
     def end(self, code: int, reason: str) -> None:
+        """Ask the connection to close. The first code and reason count."""
         self.ending = self.ending or (code, reason)
         self.stirred.set()
 
 
 class Roster:
-    """All links. A session may have several; it is disconnected when the last one is gone."""
+    """The connections of all sessions. A session may have several; it is disconnected when the last one is gone."""
 
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
@@ -49,10 +50,11 @@ class Roster:
         self.connections = 0
 
     def enter(self, link: Link) -> None:
-        """Before the hub is asked to bind the name, so that a link which leaves meanwhile is not the last one."""
+        """Add a connection. Call it before the name is bound, so that another's close does not end the session."""
         self._links.setdefault(link.key, set()).add(link)
 
     def leave(self, link: Link) -> None:
+        """Remove a connection, and end its session if it was the last."""
         links = self._links[link.key]
         links.discard(link)
         if not links:
@@ -60,6 +62,7 @@ class Roster:
             self._hub.submit(EndSessions(sessions=(link.key,)))
 
     def follow(self, events: Sequence[Event]) -> None:
+        """Close the connections whose name was released or reclaimed, and wake those with new messages."""
         for event in events:
             if isinstance(event, NameReclaimed):
                 self._end(event.agent, NAME_OWNED_CLOSE_CODE, "the name was taken back by its user")
@@ -69,7 +72,7 @@ class Roster:
                 self._stir(event.to)
 
     def _stir(self, to: str | None) -> None:
-        """Have those concerned look for messages."""
+        """Wake the connections of ``to``, or all for None, to fetch their messages."""
         bound = self._hub.state.names.live.get(to) if to is not None else None
         concerned = (
             self._links.values() if to is None else [self._links.get((to, bound.secret_sha256 if bound else ""), ())]
@@ -79,7 +82,7 @@ class Roster:
                 link.stirred.set()
 
     def tend(self) -> None:
-        """Now and then: extend the leases of who is connected, and mend what a failed commit left askew."""
+        """Extend the leases of connected sessions, and reconcile the connections with the state. Call it regularly."""
         state, now = self._hub.state, self._hub.now()
         held = (claim for agent in state.names.live for claim in state.owned(agent, now))
         if tasks := tuple(claim.key for claim in held if claim.wants_extension(now)):
@@ -93,7 +96,7 @@ class Roster:
                     link.end(IDENTITY_CLOSE_CODE, "the name is not bound to this session any more; register again")
 
     def _end(self, agent: str, code: int, reason: str) -> None:
-        """Whoever waits to hear whether it has the name now is not meant."""
+        """Close the connections that are bound to ``agent``. Those that still wait for the name stay open."""
         for key, links in self._links.items():
             if key[0] == agent:
                 for link in links:

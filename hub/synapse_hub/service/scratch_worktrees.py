@@ -1,4 +1,4 @@
-"""`doctor` tries a refusal in a worktree of its own. That one is neither shown nor recorded."""
+"""Recognise the worktree in which `doctor` tries a refusal. It is neither shown nor recorded."""
 
 from synapse_git.agents.agent_names import PROOF
 from synapse_hub.core.events import WorktreeRegistered

@@ -17,7 +17,7 @@ from synapse_git.client.commit_requests import CommitRequest, JointResult
 
 
 class WaitingCommits:
-    """At most one request for each agent in a checkout. Safe for several threads."""
+    """The waiting commits, at most one for each agent in a checkout. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.RLock()
@@ -65,7 +65,7 @@ class WaitingCommits:
                     self._requests[root, partner] = replace(own, agent=partner, process="", joins=(), result=result)
 
     def note_commit(self, root: str, agent: str) -> None:
-        """``agent`` has committed. Until the waiters have looked again, it must not hear that they wait for it."""
+        """Remove ``agent``, which has committed, from the others' waits. It must not be told that they still wait."""
         with self._lock:
             for name, request in self.in_checkout(root).items():
                 if request.is_waiting:

@@ -15,7 +15,7 @@ _BRIDGES = ("docker", "br-", "virbr", "veth", "podman", "cni", "lxcbr", "lxdbr",
 
 
 def urls_of(place: Place) -> list[str]:
-    """The URLs of a listener at ``place``, the most likely first. Without a network that is the loopback address.
+    """List the URLs of a listener at ``place``, the most likely first. Without a network that is the loopback address.
 
     The host name is not used, since often only the machine itself can resolve it.
     """

@@ -130,7 +130,7 @@ def _check_no_team_is_lost(present: HubFile, restored: HubFile) -> None:
 
 
 def _check_database_is_empty(settings: HubFile, last_seq: LastSeq, after_seq: int = 0) -> None:
-    """An imported journal replaces the database's at the next start, and that one may be newer."""
+    """Refuse a database with later events, since the imported journal would replace them at the next start."""
     try:
         is_in_use = last_seq(settings.journal) > after_seq
     except (StoreError, ValueError) as error:

@@ -1,4 +1,4 @@
-"""Which keys have changed since a revision. One log serves all readers, and each reader keeps only a number."""
+"""Track which keys have changed since a revision. One log serves all readers, and each reader keeps only a number."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The claims and letters in a feed. Of checkpoints and letters a peer gets only its own agents', and no principals."""
+"""Encode the claims and messages of a feed.
+
+A peer gets only its own agents' checkpoints and mail, and no principals.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Send requests to peers, and track which of them answer. It is a circuit breaker for whoever can go on without.
+"""Send requests to peers, and track which of them answer. This is a circuit breaker for optional requests.
 
 Checks stop waiting after two timeouts, since one may be a lost packet. Claims and releases always ask, or a script
 would fail just after the network has returned.
@@ -21,7 +21,7 @@ _SLOW_FAILURE_S = 0.5
 
 @dataclass
 class _Outage:
-    """``since``: the monotonic time of the first timeout. ``is_repeated``: a later request has timed out too."""
+    """A peer's timeouts. ``since``: the monotonic time of the first. ``is_repeated``: a later request had one too."""
 
     error: str
     since: float
@@ -29,7 +29,7 @@ class _Outage:
 
 
 class Contact:
-    """On the event loop only."""
+    """Sends requests, and pings each peer that has timed out until it answers. On the event loop only."""
 
     def __init__(self, team: Membership) -> None:
         self._team = team
@@ -62,7 +62,7 @@ class Contact:
         return reply
 
     def note_heard(self, peer: str) -> None:
-        """The peer has answered, or its feed has brought something."""
+        """End the outage of ``peer``, since it has answered or its feed has sent something."""
         self._outages.pop(peer, None)
         if answered := self._next_answers.pop(peer, None):
             answered.set()

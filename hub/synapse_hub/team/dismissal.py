@@ -23,7 +23,7 @@ def is_dismissal(reply: Reply | Refusal) -> bool:
 
 
 def refusal(owner: str, namespace: str) -> Refusal:
-    """What the dismissed machine tells its user."""
+    """Make the refusal that tells the user that this machine is no longer a member."""
     return Refusal(
         "NOT_AUTHORISED",
         f"{owner} has removed this machine from {namespace}, or has ended that team",

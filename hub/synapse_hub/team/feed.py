@@ -1,7 +1,7 @@
-"""What a hub tells the other hubs of its teams, as it happens, for as long as they listen.
+"""Stream this hub's changes to the other hubs of its teams.
 
-First all that a peer lacks in the namespaces that the two share, then what changes. Each batch ends with how far that
-is. Nothing is queued for a peer: it has a position in the logs of `claim_relay` and `outline_relay`.
+A peer first gets all that it lacks in the namespaces that the two share, and then each change. A batch ends with its
+position. Nothing is queued for a peer: it has a position in the logs of `claim_relay` and `outline_relay`.
 
 A feed is reopened every ten minutes to compare the clocks, on which cached leases depend. Its cursor ends with the
 owner's process, since outlines are not stored and the journal may have been restored.
@@ -91,12 +91,12 @@ class Feed:
         self.connections = Counter[str]()
 
     def publish(self, events: Sequence[Event], state: State) -> None:
-        """``state`` is what the hub knows after ``events``. Call it for each publication, in order."""
+        """Log ``events``, which have led to ``state``, and schedule a batch. Call it for each publication, in order."""
         self._claims.publish(events, state)
         self.wake()
 
     def wake(self) -> None:
-        """Claims, outlines or the team have changed: send a batch soon."""
+        """Schedule a batch, since claims, outlines or the team have changed."""
         if self._streams and not self._is_waking:
             self._is_waking = True
             self._wake_after(_BATCH_S + _BATCH_PER_PEER_S * len(self._streams))
@@ -126,7 +126,10 @@ class Feed:
         return Listener(state)
 
     async def stream(self, peer: str, cursor: str = "") -> AsyncGenerator[bytes, None]:
-        """The lines for ``peer``, until it leaves the team or goes away. A slow peer pauses only its own stream."""
+        """Yield the feed for ``peer``, until it leaves the team or disconnects.
+
+        A slow peer pauses only its own stream.
+        """
         listener, news = self.listen(self._hub.state, cursor), asyncio.Event()
         self._streams.add(news)
         if len(self._streams) == 1:
@@ -154,7 +157,7 @@ class Feed:
             self.connections[peer] -= 1
 
     def batch(self, peer: str, listener: Listener, *, with_outlines: bool = False) -> Iterator[bytes]:
-        """The lines that ``peer`` has not been sent yet. The state is immutable, so this may take its time."""
+        """Yield the lines that ``peer`` has not been sent yet. The state is immutable, so this may take its time."""
         clock = self._hub.known_until()
         if self._claims.state.seq >= listener.state.seq:
             listener.state = self._claims.state

@@ -26,7 +26,7 @@ _FROM, _UNTIL = datetime(2000, 1, 1, tzinfo=UTC), datetime(2200, 1, 1, tzinfo=UT
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """``certificate``: DER, self-signed by ``key``. ``directory``: where both are kept as PEM."""
+    """This hub's key and its self-signed certificate (DER). ``directory``: where both are stored as PEM."""
 
     key: Ed25519PrivateKey
     certificate: bytes
@@ -39,7 +39,7 @@ class Identity(msgspec.Struct, frozen=True):
         return base64.b64encode(raw).decode()
 
     def server_context(self) -> ssl.SSLContext:
-        """For a listener that shows this certificate. Reads both files."""
+        """Make the TLS context for a listener with this certificate. Reads both files."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.num_tickets = 0  # no hub resumes a session, and each heartbeat of a member pays for a handshake
@@ -48,7 +48,7 @@ class Identity(msgspec.Struct, frozen=True):
 
 
 def load_identity(directory: str) -> Identity:
-    """The identity kept in ``directory``. Makes one where there is none.
+    """Read the identity in ``directory``, or create it.
 
     Raises:
         OSError: it cannot be written, or others can read it.
@@ -73,7 +73,7 @@ def load_identity(directory: str) -> Identity:
 
 
 def public_key(text: str) -> Ed25519PublicKey:
-    """The inverse of `Identity.public`. Raises: ValueError."""
+    """Parse a key in the form of `Identity.public`. Raises: ValueError."""
     return Ed25519PublicKey.from_public_bytes(base64.b64decode(text, validate=True))
 
 

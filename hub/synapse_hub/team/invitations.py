@@ -33,7 +33,7 @@ log = logging.getLogger("synapse_hub")
 
 
 def read_token(token: str) -> tuple[bytes, bytes]:
-    """The fingerprint of the certificate to expect, and the secret. Raises: ValueError."""
+    """Split a token into the certificate's fingerprint and the secret. Raises: ValueError."""
     try:
         raw = base64.urlsafe_b64decode(token + "=" * (-len(token) % 4))
     except binascii.Error as error:
@@ -53,7 +53,7 @@ def _digest(data: bytes) -> bytes:
 
 
 class OpenInvitation(msgspec.Struct, frozen=True):
-    """``term``: the namespace's, so that a transfer ends it. ``used_by``: the public keys of the hubs that joined."""
+    """A stored invitation. A transfer changes the ``term`` and so ends it. ``used_by``: the joiners' public keys."""
 
     namespace: str
     term: int

@@ -25,7 +25,7 @@ from synapse_hub.team.membership import Membership
 
 
 class Moment(msgspec.Struct, frozen=True):
-    """An instant by both clocks of this machine: ``lease``, which nobody sets, and ``wall``, which never stops."""
+    """A time by both of this machine's clocks: ``lease``, which nobody sets, and ``wall``, which never stops."""
 
     lease: float
     wall: float
@@ -35,7 +35,7 @@ class Moment(msgspec.Struct, frozen=True):
         return Moment(self.lease + seconds, self.wall + seconds)
 
     def since(self, other: Moment) -> float:
-        """How many seconds have passed for sure."""
+        """Return the seconds since ``other``, by the clock that shows fewer."""
         return min(self.lease - other.lease, self.wall - other.wall)
 
 
@@ -46,7 +46,7 @@ class OwnerClock(msgspec.Struct, frozen=True):
     now: float
 
     def moment(self, at: float) -> Moment:
-        """The earliest moment here at which it can have shown ``at``."""
+        """Convert the owner's time ``at`` to the earliest local time that it can mean, allowing for drift."""
         passed = at - self.now
         return self.sent.after(passed - abs(passed) * CLOCK_DRIFT_SHARE)
 
@@ -57,7 +57,7 @@ class OwnerClock(msgspec.Struct, frozen=True):
 
 
 def claim_of(document: dict[str, Any]) -> Claim:
-    """The claim that an owner's answer tells of, its times by the owner's clock. Raises: ValueError."""
+    """Parse the claim in an owner's answer. Its times stay by the owner's clock. Raises: ValueError."""
     try:
         ttl_s = max(document["lease_expires_at"] - document["granted_at"], MINIMUM_TTL_SECONDS)
         return msgspec.convert({**document, "principal": "", "ttl_s": ttl_s}, Claim)
@@ -68,7 +68,7 @@ def claim_of(document: dict[str, Any]) -> Claim:
 class CachedClaim(msgspec.Struct, frozen=True, gc=False):
     """The cache's entry for a task. ``claim``: None if it is free. ``host``: the hub whose agent holds it.
 
-    ``seq``, ``at``: at which event of the owner and when that was so, where an answer said it and not the feed.
+    ``seq``, ``at``: the owner's event number and the time, if the entry comes from an answer and not from the feed.
     """
 
     key: TaskKey
@@ -153,7 +153,7 @@ class _Unanswered(msgspec.Struct, frozen=True):
 
 
 class OwnerClaims:
-    """What one owner said is claimed. ``me``: this hub's name in its team; ``started``: when this process did."""
+    """The cached claims of one owner. ``me``: this hub's name in its team; ``started``: when this process did."""
 
     def __init__(self, me: str, started: Moment) -> None:
         self._me = me
@@ -175,7 +175,7 @@ class OwnerClaims:
     # ---- commands that are sent to the owner ----
 
     def begin(self, task: TaskKey, key: str, now: Moment, patience_s: float, waiter: str = "") -> bool:
-        """A command is about to be sent, and again for up to ``patience_s``. Its task covers nothing until `settle`.
+        """Record that a command is in flight, for up to ``patience_s``. Its task covers nothing until `settle`.
 
         ``waiter``: the agent of a claim that waits. That cannot change another holder's lease, which still counts.
         False where the same command was sent before and may still arrive.
@@ -186,16 +186,16 @@ class OwnerClaims:
         return first
 
     def settle(self, task: TaskKey, key: str) -> None:
-        """The command has its answer, or never left."""
+        """Record that a command is no longer in flight: it was answered, never sent, or can no longer arrive."""
         keys = self._open.get(task, {})
         keys.pop(key, None)
         if not keys:
             self._open.pop(task, None)
 
     def answer(self, task: TaskKey, claim: Claim | None, seq: int, clock: OwnerClock) -> None:
-        """The owner answered at its event ``seq`` that an agent of this hub holds ``claim``; None: no agent does.
+        """Cache the claim that the owner has confirmed for an agent here at its event ``seq``; None if it has none.
 
-        What the feed has told since counts more.
+        A later batch of the feed takes precedence.
         """
         known = self._index.by_task.get(task)
         if seq <= self._seq or (known is not None and known.seq > seq):
@@ -221,9 +221,9 @@ class OwnerClaims:
         return [claim for key, claim in before.own.items() if key not in index.own and not claim.revoked]
 
     def update(self, changes: Iterable[CachedClaim], seq: int, at: Moment) -> list[Claim]:
-        """The feed has told everything up to event ``seq``, as it was ``at`` that moment.
+        """Apply a batch of the feed, which is complete up to the event ``seq`` and the time ``at``.
 
-        Returned are claims of agents here that were taken away: the owner waits to hear that this hub knows.
+        Returns the revoked claims of agents here. The owner waits for this hub to confirm those.
         """
         for cached in changes:
             known = self._index.by_task.get(cached.key)
@@ -242,18 +242,18 @@ class OwnerClaims:
         return [claim for claim in self._index.own.values() if claim.revoked]
 
     def note_dismissal(self) -> None:
-        """The owner has said that this hub is no member. That answers for every task: no agent here holds it."""
+        """Record that this hub is no member. So it is known of every task that no agent here holds it."""
         self._was_dismissed = True
 
     def forget(self, namespace: str) -> None:
-        """The namespace has another owner now."""
+        """Drop the claims of a namespace that has another owner now."""
         for task in [task for task in self._index.by_task if task[0] == namespace]:
             self._index.drop(task)
 
     # ---- questions ----
 
     def own(self, now: float) -> Iterator[Claim]:
-        """What agents of this hub hold at the lease clock's ``now``."""
+        """Yield the live claims of this hub's agents. ``now`` is by the lease clock."""
         return (claim for claim in list(self._index.own.values()) if claim.live(now) and not claim.revoked)
 
     def own_claim(self, task: TaskKey, now: float) -> Claim | None:
@@ -270,7 +270,7 @@ class OwnerClaims:
         return self._told_at is not None and self._told_at.wall >= wall
 
     def all(self, now: float) -> Iterator[CachedClaim]:
-        """What anybody holds."""
+        """Yield the live claims of all machines."""
         return (one for one in self._index.by_task.values() if one.claim and one.claim.live(now))
 
     def get(self, task: TaskKey, now: float) -> Claim | None:
@@ -293,7 +293,7 @@ class OwnerClaims:
         return is_held or self._index.has_beneath(namespace, worktree, path)
 
     def others_near(self, namespace: str, worktree: str, paths: Iterable[str], now: float) -> list[Claim]:
-        """Claims of other machines, among them all that overlap ``paths``."""
+        """List claims of other machines: all that overlap ``paths``, and perhaps more."""
         found = {}
         for path in paths:
             if self._index.has_beneath(namespace, worktree, path):  # the index only counts those
@@ -308,7 +308,7 @@ class OwnerClaims:
         return any(one.claim and one.claim.owner == agent and self.counts(one.key, now) for one in found)
 
     def counts(self, task: TaskKey, now: Moment) -> bool:
-        """Does the claim of this hub's agent on ``task`` count without another question?"""
+        """Can the cached lease of this hub's agent on ``task`` be trusted without asking the owner?"""
         cached, claim = self._index.by_task.get(task), self._index.own.get(task)
         if cached is None or claim is None or claim.revoked:
             return False
@@ -323,7 +323,7 @@ class OwnerClaims:
 
 
 class LeaseCache:
-    """What each owner said is claimed. ``started``: when this process did."""
+    """The cached claims of all owners. ``started``: when this process started."""
 
     def __init__(self, team: Membership, started: Moment) -> None:
         self._team = team
@@ -339,15 +339,15 @@ class LeaseCache:
         return self._owners[owner]
 
     def drop(self, owner: str) -> None:
-        """It is no peer any more, or another hub under the same name."""
+        """Drop the cache of a hub that is no longer a peer, or was replaced by another of that name."""
         self._owners.pop(owner, None)
 
     def own(self, now: float) -> Iterator[tuple[str, Claim]]:
-        """What agents of this hub hold elsewhere, each with the owner that granted it."""
+        """Yield the claims of this hub's agents, each with the owner that granted it."""
         return ((owner, claim) for owner, claims in list(self._owners.items()) for claim in claims.own(now))
 
     def all(self, now: float) -> Iterator[CachedClaim]:
-        """What anybody holds."""
+        """Yield the live claims of all machines."""
         return (cached for claims in self._owners.values() for cached in claims.all(now))
 
     def get(self, task: TaskKey, now: float) -> Claim | None:

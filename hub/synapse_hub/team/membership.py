@@ -53,7 +53,7 @@ class Ownership(msgspec.Struct, frozen=True):
 
 
 def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> Ownership:
-    """Who grants in ``namespace``. ``file``: None where there is none; ``problem``: what is wrong with it, or ''.
+    """Find the hub that grants in ``namespace``. ``file``: None if there is none; ``problem``: its error, or ''.
 
     This hub grants only if the file says so, or if neither the file nor the journal knows any shared namespace.
     Spec: INV-MH-1, INV-MH-3, INV-MH-4, INV-CR-4
@@ -137,7 +137,7 @@ class Membership:
     # ---- the file ----
 
     def load(self) -> None:
-        """Read the file, and write down what it says for the journal and for clients."""
+        """Read hub.toml, record its namespaces in the journal, and write them to the file that clients read."""
         if not self._directory:
             return
         before = self.settings
@@ -172,7 +172,7 @@ class Membership:
         self.tell_clients()
 
     def caught_up(self, file: HubFile) -> HubFile:
-        """``file`` with the owners that the journal knows better, because of a later transfer. Spec: INV-MH-1."""
+        """Return ``file`` with the owners from later transfers that the journal knows. Spec: INV-MH-1."""
         entries = dict(file.namespaces)
         for name, known in self._hub.state.team.governed.items():
             entry = entries.get(name)
@@ -185,7 +185,7 @@ class Membership:
         return msgspec.structs.replace(file, namespaces=entries)
 
     def hear_owners(self) -> bool:
-        """Exchange what there is to say with the hubs that share the journal. Does hub.toml say anything else now?"""
+        """Synchronise with the hubs that share the journal. Returns whether hub.toml has changed."""
         if not self.owners:
             return False
         try:
@@ -208,7 +208,10 @@ class Membership:
                 changed()
 
     def take_over(self) -> None:
-        """Know the team as the hub before knew it last. From the writer's thread: `load` is for the next round."""
+        """Adopt the previous leader's settings after a failover.
+
+        This runs in the writer's thread, so `load` is later.
+        """
         if self.hear_owners():
             self.file, self._unread = hub_config.read(self._directory), True
 
@@ -234,7 +237,7 @@ class Membership:
         return f"{self._directory}/{hub_config.NAME} has changed since the hub read it, so the change is not in effect"
 
     def change(self, file: HubFile) -> None:
-        """Write the file anew and go by it. Raises: HubFileBroken, OSError, StoreError."""
+        """Rewrite hub.toml, and load it. Raises: HubFileBroken, OSError, StoreError."""
         with self.owners.lock if self.owners else nullcontext():
             self.check_file()  # a broken file may hold teams that ``file`` lacks
             if self.owners and file.id:
@@ -248,14 +251,14 @@ class Membership:
         self.load()
 
     async def hear_urls(self, name: str, urls: Collection[str]) -> None:
-        """The peer ``name`` may also be found at ``urls``. The address by which this hub joined it stays the first."""
+        """Store the other ``urls`` of the peer ``name``. The address by which this hub joined it stays the first."""
         peer = self.peers.get(name)
         if peer is None or not urls or set(urls) | {peer.url} == set(peer.urls):
             return
         await self._change_peer(name, also=tuple(url for url in urls if url != peer.url))
 
     async def hear_new_url(self, name: str, url: str) -> None:
-        """The peer ``name`` has moved its listener. Keep its known address if that still works, as a tunnel's may."""
+        """Store the new address of the peer ``name``, unless the known one still works, as a tunnel's may."""
         peer = self.peers.get(name)
         if peer is None or url in peer.urls:
             return
@@ -292,11 +295,11 @@ class Membership:
                 log.warning("cannot write edits = %r for %s to hub.toml: %s", edits, namespace, error)
 
     def hear_version(self, name: str, version: str) -> None:
-        """The peer ``name`` runs this release."""
+        """Record the release that the peer ``name`` runs."""
         self.versions[name] = version if _VERSION_FORM.fullmatch(version) else ""
 
     def tell_clients(self) -> None:
-        """Write down for them which remotes belong to which namespace."""
+        """Write the file from which clients learn which remotes belong to which namespace."""
         # A standby has not replayed the journal, and a file that is broken names nothing.
         entries: dict[str, Governed | Namespace] = {**self._hub.state.team.governed, **self.settings.namespaces}
         mine = {name for name, known in self._hub.state.team.governed.items() if known.mine}.union(self.owned())
@@ -334,7 +337,7 @@ class Membership:
 
     @property
     def urls(self) -> tuple[str, ...]:
-        """Where members find the hub that leads; none where it is always this one."""
+        """The addresses of the hubs that share the journal, the leader first. Empty if it is not shared."""
         return self.owners.urls if self.owners else ()
 
     @property
@@ -345,7 +348,7 @@ class Membership:
     # ---- who owns what ----
 
     def resolve(self, namespace: str) -> Ownership:
-        """Who grants in ``namespace``. Spec: INV-MH-1."""
+        """Find the hub that grants in ``namespace``. Spec: INV-MH-1."""
         found = owner_of(namespace, self.file, self.problem, self._hub.state.team)
         if found.kind == "local" and found.owner and (refusal := self.rollback.refusal(self.id)):
             return Ownership("ungoverned", found.owner, refusal)
@@ -360,7 +363,7 @@ class Membership:
         return [name for name, entry in self.settings.namespaces.items() if entry.owner == self.id]
 
     def shared_with(self, peer: str) -> list[str]:
-        """The namespaces that ``peer`` owns, or is a member of at this hub. About others its word does not count."""
+        """List the namespaces that ``peer`` owns, or is a member of at this hub. It is trusted only about those."""
         return [
             name
             for name, entry in self.settings.namespaces.items()
@@ -377,11 +380,11 @@ class Membership:
         return [name for name, entry in entries if peer in entry.members and entry.owner != self.id]
 
     def ownership_header(self) -> dict[str, str]:
-        """By which a request to a peer says what this hub owns."""
+        """Make the header that tells a peer which namespaces this hub owns."""
         return {"synapse-owns": ",".join(quote(name, safe="") for name in self.owned())}
 
     def news_of(self, peer: str, owns: Collection[str]) -> list[RecordEvent]:
-        """What to record when ``peer`` says that it ``owns`` these namespaces. Spec: INV-CR-4"""
+        """Make the events that begin or end a contest when ``peer`` says what it ``owns``. Spec: INV-CR-4"""
         heard = [
             (OwnershipContested if name in owns else OwnershipSettled)(at=0.0, namespace=name, by=peer)
             for name in self.shared_with(peer)
@@ -390,12 +393,12 @@ class Membership:
         return [RecordEvent(one) for one in heard if with_ownership(team, one) != team]
 
     def exclusion(self, namespace: str) -> str:
-        """``repository`` or ``worktree``; '' where no hub owns it."""
+        """Return where a team's claims exclude each other: ``repository`` or ``worktree``; '' outside a team."""
         known = self._hub.state.team.governed.get(namespace)
         return known.exclusion if known else ""
 
     def edits(self, namespace: str) -> Edits:
-        """``warn`` or ``lock``; '' outside of a team, and in one that has not chosen and therefore locks."""
+        """Return a team's setting for edits: ``warn`` or ``lock``. '' outside a team, or if it locks by default."""
         entry = self.settings.namespaces.get(namespace)
         return entry.edits if entry else ""
 
@@ -418,7 +421,7 @@ class Membership:
         return bool(self.bound_to) and addresses.is_lost(self.bound_to)
 
     def load_identity(self) -> Identity:
-        """This hub's key and certificate. The first call reads or makes them. Raises: OSError, ValueError."""
+        """Return this hub's key and certificate, read or created at first use. Raises: OSError, ValueError."""
         if self._identity is None:
             from synapse_hub.team.identity import load_identity
 
@@ -440,7 +443,7 @@ class Membership:
         return self._keys[1]
 
     def client(self, peer: str) -> PeerClient:
-        """For requests to ``peer``. Raises: Unreachable, where what is known of it leads nowhere."""
+        """Return the client for ``peer``. Raises: Unreachable, if it is no peer or a key is invalid."""
         entry = self.peers.get(peer)
         if entry is None or self._identity is None:
             raise Unreachable(f"{peer} is no peer of this hub" if entry is None else "this hub's key cannot be read")
@@ -458,7 +461,7 @@ PERSON = "@person"
 
 
 class Names(msgspec.Struct, frozen=True):
-    """What agents of several hubs are called: plainly at home, ``HUB/NAME`` everywhere else.
+    """Translates agents' names between hubs: ``NAME`` on their own machine, and ``HUB/NAME`` elsewhere.
 
     At the owner of a namespace a name belongs to the hub it came through, so one name on two machines is two agents.
     ``me``: what this hub is called in its team; ``peers``: the others.
@@ -468,9 +471,9 @@ class Names(msgspec.Struct, frozen=True):
     peers: Collection[str] = ()
 
     def meant(self, name: str, peer: str = "") -> str:
-        """Whom somebody means by ``name``, as that agent is called here. ``peer``: the hub that asks, '' for nobody's.
+        """Translate a name that a caller gave to the name here. ``peer``: the calling hub, '' for a local client.
 
-        Without the name of a hub it is a colleague on the same machine.
+        A name without a hub means an agent on the caller's machine.
         """
         hub, _, plain = name.partition("/")
         if hub and plain and hub == self.me:
@@ -478,7 +481,7 @@ class Names(msgspec.Struct, frozen=True):
         return f"{peer}/{name}" if peer and not (plain and hub in self.peers) else name
 
     def told_to(self, peer: str, name: str) -> str:
-        """How ``peer`` calls the agent that is called ``name`` here."""
+        """Translate the local ``name`` of an agent to its name at ``peer``."""
         hub, _, plain = name.partition("/")
         if plain and hub == peer:
             return plain
@@ -496,7 +499,7 @@ class Names(msgspec.Struct, frozen=True):
 
 
 def convert_owners(document: dict[str, Any], convert: Callable[[str], str]) -> dict[str, Any]:
-    """An answer with each ``owner`` in it converted."""
+    """Translate the name of each ``owner`` in an answer with ``convert``."""
     found = dict(document)
     if isinstance(owner := found.get("owner"), str):
         found["owner"] = convert(owner)

@@ -1,7 +1,7 @@
-"""Notices that this hub's journal was put back to an older state, by what its peers remember of it. Spec: INV-MH-1
+"""Detect that this hub's journal was rolled back, from what its peers remember of it. Spec: INV-MH-1
 
-Each answer between hubs says how far the journal of the hub that answers is, and each request repeats what was heard
-last. An owner whose journal did not reach that far when it started has forgotten claims that it granted.
+Each response between hubs has the position of its sender's journal, and each request repeats the last one received. An
+owner whose journal was behind that position when it started has forgotten claims that it granted.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ log = logging.getLogger("synapse_hub")
 
 
 class Stamp(msgspec.Struct, frozen=True, array_like=True):
-    """A journal ended at event ``seq`` when its hub said so as process ``life``."""
+    """The position ``seq`` of a hub's journal. ``life``: a random id of the process that reported it."""
 
     hub_id: str
     life: str
@@ -30,12 +30,12 @@ class Stamp(msgspec.Struct, frozen=True, array_like=True):
     seq: int
 
     def text(self) -> str:
-        """As it travels in a header."""
+        """Encode the stamp for a header."""
         return msgspec.json.encode(self).decode()
 
 
 def parse(text: str) -> Stamp | None:
-    """The inverse of `Stamp.text`; None for anything else."""
+    """Decode the result of `Stamp.text`; None for anything else."""
     try:
         return msgspec.json.decode(text, type=Stamp)
     except msgspec.MsgspecError:
@@ -43,8 +43,9 @@ def parse(text: str) -> Stamp | None:
 
 
 class RollbackCheck:
-    """On the event loop only. ``owns``: does this hub grant in a team now? How old a member's journal is does not
-    matter.
+    """Compares this hub's journal with the stamps that its peers repeat. On the event loop only.
+
+    ``owns`` tells whether this hub owns a team now. The age of a member's journal does not matter.
     """
 
     def __init__(self, hub: Hub, owns: Callable[[], bool]) -> None:
@@ -57,7 +58,7 @@ class RollbackCheck:
         self._missing: tuple[str, int] | None = None
 
     def stamp(self) -> str:
-        """How far this hub's journal is; '' where it is known to be behind, so that peers keep what they remember."""
+        """Encode the journal's position; '' after a rollback, so that peers keep the later one."""
         mark = self._hub.mark
         return "" if self._missing else Stamp(mark.hub_id[:_ID_DIGITS], self._life, mark.incarnation, mark.seq).text()
 
@@ -66,7 +67,7 @@ class RollbackCheck:
         return self._heard.get(peer, "")
 
     def hear(self, peer: str, text: str) -> None:
-        """The peer answered with this stamp. Answers may overtake each other."""
+        """Remember a peer's stamp, unless a later one has overtaken it."""
         new, known = parse(text), parse(self.heard_of(peer))
         if new is not None and (known is None or known.life != new.life or known.seq < new.seq):
             self._heard[peer] = text
@@ -91,7 +92,7 @@ class RollbackCheck:
         return stamp.seq <= reaches
 
     def refusal(self, me: str) -> Refusal | None:
-        """Why this hub, called ``me``, grants nothing in its teams, if that is so."""
+        """Make the refusal for all commands in teams, if a rollback was found. ``me``: this hub's name."""
         if not self._missing:
             return None
         peer, seq = self._missing

@@ -55,13 +55,13 @@ class SignedRequest(msgspec.Struct):
     body: bytes
 
     def covered(self) -> tuple[str, ...]:
-        """What a signature has to cover."""
+        """List the components that the signature must cover."""
         named = sorted(name for name in self.headers if name in _COVERED_HEADERS or name.startswith("synapse-"))
         return ("@method", "@request-target", *named, _DIGEST)
 
 
 class Signer(msgspec.Struct, frozen=True):
-    """``hub``: the id under which the others know ``key``."""
+    """Signs this hub's requests. ``hub``: the id under which the others know ``key``."""
 
     hub: str
     key: Ed25519PrivateKey
@@ -94,7 +94,7 @@ class SeenNonces:
         return (hub, nonce) in self._seen.get(created, ())
 
     def forgotten(self, created: int) -> bool:
-        """Was the window of that second over before? A clock that was set back must not open it again."""
+        """Have the nonces of that second been dropped? A clock that was set back must not allow a replay."""
         return created < self._latest - _WINDOW_S
 
     def remember(self, hub: str, nonce: str, created: int, now: float) -> bool:
@@ -117,7 +117,7 @@ def verify(
     started: float,
     seen: SeenNonces,
 ) -> str | Refusal:
-    """The id of the hub that signed ``request`` for ``recipient``. Its nonce is used up by that.
+    """Check a request's signature and time, and return the id of the hub that signed it. Its nonce is used up by that.
 
     ``now`` and ``started``, the instant since which nonces are remembered, are Unix seconds of this hub's wall clock.
 
@@ -178,7 +178,7 @@ def _parameters(request: SignedRequest, said: str, recipient: str) -> str:
 
 
 def _signed_text(request: SignedRequest, parameters: str) -> bytes:
-    """Raises: ValueError, where a header cannot be signed."""
+    """Build the signature base of RFC 9421. Raises: ValueError, if a header cannot be signed."""
     derived = {"@method": request.method, "@request-target": request.target}
     lines = [(name, derived.get(name) or request.headers[name]) for name in request.covered()]
     if not all(value.isascii() and value.isprintable() and value == value.strip() for _, value in lines):

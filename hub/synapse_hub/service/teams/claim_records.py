@@ -36,7 +36,7 @@ class ClaimRecord(msgspec.Struct, frozen=True):
         return decoded(self.origins.get(worktree, ()))
 
     def with_origin(self) -> set[str]:
-        """The paths that were taken in a known worktree."""
+        """Return the paths that were taken in a known worktree."""
         return set[str]().union(*map(decoded, self.origins.values()))
 
     def remaining(self) -> Claim | None:
@@ -90,7 +90,7 @@ def covering(claim: Claim, paths: Iterable[str]) -> set[str]:
 
 
 def narrowed(claim: Claim, paths: set[str]) -> Claim | None:
-    """``claim`` with only these of its paths; None if there are none."""
+    """Return ``claim`` with only these of its paths; None if there are none."""
     if not paths:
         return None
     return replace(claim, paths=_encoded(paths)) if claim.paths else claim

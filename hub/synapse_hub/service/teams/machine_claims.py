@@ -38,7 +38,7 @@ _FINAL = ("SCOPE_CONFLICT", "QUOTA_EXCEEDED", "INVALID_REQUEST")
 
 
 class MachineClaims:
-    """Queries are safe in any thread. Changes belong to the event loop."""
+    """Finds and ends this machine's claims. Queries are thread-safe, and changes belong to the event loop."""
 
     def __init__(self, hub: Hub, team: Membership, leases: LeaseCache, forwarder: Forwarder) -> None:
         self._hub = hub
@@ -70,7 +70,7 @@ class MachineClaims:
         return namespace in self._team.settings.namespaces
 
     def forwarded(self) -> list[Claim]:
-        """Those that other hubs have granted, without what has ended here."""
+        """List the claims that other hubs have granted, without the paths that have ended here."""
         found: dict[TaskKey, Claim | None] = {claim.key: claim for _, claim in self._leases.own(self._hub.now())}
         for record in self._current_records():
             if record.claim.key not in self._hub.state.claims:
@@ -95,7 +95,7 @@ class MachineClaims:
         return [*self.state().owned(agent, self._hub.now())]
 
     def in_worktree(self, worktree: str) -> list[Claim]:
-        """Those that were taken in a checkout, as a lone machine has them: in that tree, with the paths taken there."""
+        """List the claims that were taken in a checkout, each in that tree and with the paths taken there."""
         found = {claim.key: claim for claim in self.state().live_in(("", worktree), self._hub.now())}
         for record in self._current_records():
             if part := _part_in(record, worktree):
@@ -111,7 +111,7 @@ class MachineClaims:
         return found
 
     def around(self, namespace: str, worktree: str) -> list[Claim]:
-        """All that may be about the work in a checkout."""
+        """List the claims that may cover work in a checkout: its own, and those that belong to no checkout."""
         return [*(self.in_worktree(worktree) if worktree else ()), *self.without_worktree(namespace)]
 
     def names(self) -> list[Claim]:
@@ -140,7 +140,7 @@ class MachineClaims:
         return [worktree for worktree in record.origins if held & record.paths_in(worktree)]
 
     def unconfirmed(self, owner: str) -> list[Claim]:
-        """Those from before this process started, about which ``owner`` has said nothing since."""
+        """List the claims from before this process started that ``owner`` has not confirmed since."""
         cache, found = self._leases.of(owner), []
         for key, record in self._records.items():
             if record.granted_by == owner and not cache.knows(key) and (claim := record.remaining()):
@@ -213,7 +213,7 @@ class MachineClaims:
             await self._save()
 
     async def note_edit(self, agent: str, namespace: str, worktree: str, paths: Collection[str]) -> None:
-        """As `note_taken`, for whichever automatic claims of ``agent`` cover an edit."""
+        """Call `note_taken` for each automatic claim of ``agent`` that may cover an edit."""
         now = self._hub.now()
         held = [*self._hub.state.owned(agent, now), *(claim for _, claim in self._leases.own(now))]
         for claim in held:

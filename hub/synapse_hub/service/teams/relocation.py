@@ -1,4 +1,4 @@
-"""When a checkout changes project, find the claims that have to follow it.
+"""Move a checkout's claims along when it changes project.
 
 A claim on one worktree excludes others whatever its namespace. Shared claims, names and locks exclude only within
 their namespace. So those either move, or end with a notice to their holder. Spec: INV-MH-2
@@ -124,7 +124,7 @@ def _project_wide(services: Services, entry: RegisterWorktree) -> list[tuple[Cla
 
 
 def homes_of(services: Services, claim: Claim) -> list[WorktreeRegistered]:
-    """The checkouts in which the claim was taken. If that is unknown, all of its project."""
+    """List the checkouts in which the claim was taken. If that is unknown, list all of its project."""
     registered = services.hub.state.worktrees
     origins = {claim.origin, claim.worktree, *services.claims.taken_in(claim)}
     if homes := [registered[origin] for origin in origins if origin in registered]:

@@ -29,7 +29,10 @@ from synapse_hub.threads import in_own_thread
 
 @asynccontextmanager
 async def kept_exclusive(services: Services, namespace: str) -> AsyncIterator[None]:
-    """Wrap the leaving of ``namespace``. No checkout can register in its next project before the hub holds those."""
+    """Keep the paths of running commands claimed when the block leaves ``namespace``.
+
+    No checkout can register in its next project until the hub holds those paths there.
+    """
     async with services.claims.moving:
         holds = []
         for claim in services.claims.state().claims.values():
@@ -47,7 +50,7 @@ def _process(claim: Claim) -> str:
 
 
 def _hold_for(services: Services, claim: Claim) -> TakeClaim:
-    """It has another holder and task than ``claim``, so that the command still notices its loss."""
+    """Make the hub's claim on the same paths. Its holder and task differ, so the command still notices its loss."""
     return TakeClaim(
         agent=HUB_AGENT,
         namespace=claim.namespace,

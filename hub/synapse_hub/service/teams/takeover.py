@@ -71,6 +71,6 @@ def _last_known(services: Services, namespace: str, owner: str) -> Holdings:
 
 
 def _inherited(claim: Claim, host: str) -> Claim:
-    """A cached lease ends early, to be safe for its holder. As a granted one it must not, so it is extended."""
+    """Convert a cached claim to a granted one. A cached lease ends early for safety, so it is extended."""
     principal = f"{host}/{_PRINCIPAL}" if host else _PRINCIPAL
     return replace(claim, principal=principal, lease_expires_at=claim.lease_expires_at + REVOCATION_SECONDS)

@@ -1,4 +1,4 @@
-"""Make a claim meet the others in its checkout, although a team keeps them in different trees or hubs.
+"""Check a claim against the others in its checkout, although a team keeps them in different trees or hubs.
 
 Spec: INV-ME-2
 """
@@ -21,7 +21,7 @@ from synapse_hub.writer import Answered
 
 
 def probe_for(services: Services, command: TakeClaim, typed_in: str) -> ProbeClaim | None:
-    """The check of a team's claim against the holds in its checkout; None if the grant itself sees them all."""
+    """Make the probe that checks a team's claim against its checkout's holds; None if the grant sees them all."""
     if command.paths is None or not services.claims.is_in_team(command.namespace):
         return None
     worktree = command.worktree or typed_in
