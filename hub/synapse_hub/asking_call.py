@@ -56,7 +56,7 @@ def found(finder: Finder) -> Iterator[None]:
         _finder.reset(token)
 
 
-def carried(function: Callable[P, T]) -> Callable[P, T]:
+def with_current_call(function: Callable[P, T]) -> Callable[P, T]:
     """Wrap ``function`` so that it has the same asking call in another thread."""
     finder = _finder.get()
 

@@ -96,7 +96,7 @@ class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     journal: str = ""
 
 
-def names_a_hub(text: str) -> bool:
+def is_hub_name(text: str) -> bool:
     """Is ``text`` a valid name for a hub?"""
     return _ID.fullmatch(text) is not None
 
@@ -192,7 +192,7 @@ def _check(file: HubFile) -> None:
     if not (file.id or file.journal) and (file.listen or file.peers or file.namespaces):
         raise ValueError("a hub with peers or namespaces needs an id")
     for name in filter(None, (file.id, *file.peers)):
-        if not names_a_hub(name):
+        if not is_hub_name(name):
             raise ValueError(f"{name!r} cannot be the name of a hub, which is {ID_FORM}")
     if file.id in file.peers:
         raise ValueError(f"{file.id} is this hub itself, so it cannot be a peer")

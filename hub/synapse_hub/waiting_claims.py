@@ -76,7 +76,7 @@ class WaitingRoom(Generic[T]):
             for conflict in refusal.conflicts
             if not conflict.claim.revoked and conflict.claim.kind is not ClaimKind.COMMAND
         )
-        if self._reaches(owners, stalled):
+        if self._waits_for(owners, stalled):
             owner = refusal.conflicts[0].claim.owner
             return Refusal("WAIT_CYCLE", *refusals.wait_cycle(command.agent, owner), refusal.conflicts)
         if len(self._waiters) >= MAX_WAITERS and one not in self._waiters:
@@ -85,7 +85,7 @@ class WaitingRoom(Generic[T]):
         self._waiters[one] = Waiter(stalled, deadline, refusal, owners, tasks)
         return None
 
-    def _reaches(self, owners: Iterable[str], stalled: frozenset[str]) -> bool:
+    def _waits_for(self, owners: Iterable[str], stalled: frozenset[str]) -> bool:
         """Does anyone of ``owners`` wait, directly or through others, for one of ``stalled``?"""
         seen: set[str] = set()
         pending = set(owners)

@@ -106,7 +106,7 @@ class Hub:
         self.began_at = state.seq
         self._inbox: queue.SimpleQueue[Ticket | Snapshot | None] = queue.SimpleQueue()
         self._due = DueLeases(state)
-        self._room = WaitingRoom[Ticket]()
+        self._wait_queue = WaitingRoom[Ticket]()
         # Tasks that ended, or hold less than before, for those who wait for them.
         self._freed: set[TaskKey] = set()
         self._capturing = False
@@ -151,7 +151,7 @@ class Hub:
     @property
     def waiting(self) -> int:
         """How many claims wait for others to end."""
-        return len(self._room)
+        return len(self._wait_queue)
 
     @property
     def hub_id(self) -> str:
@@ -187,10 +187,10 @@ class Hub:
     def start(self) -> None:
         """Start the writer's thread."""
         if self.granting:
-            self._begin()
+            self._prepare_to_grant()
         self._writer.start()
 
-    def _begin(self) -> None:
+    def _prepare_to_grant(self) -> None:
         """Prepare to grant: correct the leases of a clock that was far ahead, and end the previous hub's sessions."""
         ahead_s = self._state.last_at - self._clock.now()
         if ahead_s > ABSURDLY_AHEAD_S:
@@ -229,7 +229,7 @@ class Hub:
         try:
             if not self.granting:
                 self._recover()
-            while self._turn():
+            while self._run_once():
                 pass
         except BaseException:
             log.critical("a bug in the writer", exc_info=True)
@@ -237,9 +237,9 @@ class Hub:
             raise
         self._journal.close()
 
-    def _turn(self) -> bool:
+    def _run_once(self) -> bool:
         """Decide one batch, and then expire leases, retry waiters and compact. False once `stop` was called."""
-        tickets, more = self._take()
+        tickets, more = self._next_batch()
         if self.granting:
             self._transact_batch(tickets)
         else:
@@ -247,20 +247,20 @@ class Hub:
             self._recover()
         if self.granting and (due := self._due.take(self._state, self.now(), _SWEEP_CHUNK)):
             self._transact_batch([Ticket(ExpireDue(tasks=tuple(due)))])
-        self._serve_waiting(final=not more)
+        self._retry_waiters(final=not more)
         if self.granting:
             self._snapshot_if_due()
             self._compact(busy=bool(tickets))
         return more
 
-    def _take(self) -> tuple[list[Ticket], bool]:
+    def _next_batch(self) -> tuple[list[Ticket], bool]:
         """Wait for commands until a timer is due. Returns at most one batch, and False once `stop` was called."""
         tickets: list[Ticket] = []
         try:
-            item = self._inbox.get(timeout=self._pause())
+            item = self._inbox.get(timeout=self._idle_timeout_s())
             while item is not None:
                 if isinstance(item, Snapshot):
-                    self._keep(item)
+                    self._save_snapshot(item)
                 else:
                     tickets.append(item)
                 if len(tickets) >= MAX_BATCH:
@@ -270,17 +270,17 @@ class Hub:
             return tickets, True
         return tickets, False
 
-    def _pause(self) -> float | None:
+    def _idle_timeout_s(self) -> float | None:
         if not self.granting:
             return _RECOVER_S
         if self._needs_compaction:
             return _COMPACT_PAUSE_S
-        due = [at for at in (self._due.next_at(), self._room.next_at()) if at is not None]
+        due = [at for at in (self._due.next_at(), self._wait_queue.next_at()) if at is not None]
         if self._shared:
             due.append(self.now() + _RECOVER_S)  # another hub may have taken over
         if not due:
             return None
-        longest = _WAITING_SLEEP_S if len(self._room) else _LONGEST_SLEEP_S
+        longest = _WAITING_SLEEP_S if len(self._wait_queue) else _LONGEST_SLEEP_S
         return min(max(min(due) - self.now(), 0.0), longest)
 
     def _transact_batch(self, tickets: Sequence[Ticket]) -> None:
@@ -289,16 +289,16 @@ class Hub:
         began = time.monotonic()
         self._deciding_since = self.now()
         candidate, events, answers = self._state, list[Event](), list[Answered]()
-        anybody_waits = len(self._room) or any(ticket.deadline for ticket in tickets)
+        anybody_waits = len(self._wait_queue) or any(ticket.deadline for ticket in tickets)
         for ticket in tickets:
             self._last_now = now = self.now()
             outcome = decide(candidate, ticket.command, now)
-            if ticket in self._room and isinstance(outcome, Refusal):
+            if ticket in self._wait_queue and isinstance(outcome, Refusal):
                 outcome = replace(outcome, events=())  # its denial is on record since it came
             if anybody_waits:
                 self._freed.update(task for event in outcome.events if (task := _freed(candidate, event)))
                 if any(isinstance(event, NamespaceGoverned) for event in outcome.events):
-                    self._freed |= self._room.tasks()  # they may have to wait at another hub now
+                    self._freed |= self._wait_queue.tasks()  # they may have to wait at another hub now
             candidate = apply_all(candidate, outcome.events)
             events += outcome.events
             answers.append(Answered(outcome, candidate.seq, now))
@@ -330,30 +330,30 @@ class Hub:
         """Reply, or let a refused claim wait until its deadline."""
         outcome = answer.outcome
         if ticket.deadline and isinstance(outcome, Refusal):
-            refused = self._room.admit(ticket, _inner(ticket), ticket.deadline, outcome, answer.now)
+            refused = self._wait_queue.admit(ticket, _inner(ticket), ticket.deadline, outcome, answer.now)
             if refused is None:
                 return
             answer = replace(answer, outcome=refused)
         self._reply(ticket, answer)
 
     def _reply(self, ticket: Ticket, answer: Answered) -> None:
-        self._room.leave(ticket)
+        self._wait_queue.leave(ticket)
         outcome = answer.outcome
         if isinstance(outcome, Refusal):
-            waiting = self._room.waiting_for({conflict.claim.key for conflict in outcome.conflicts})
+            waiting = self._wait_queue.waiting_for({conflict.claim.key for conflict in outcome.conflicts})
             answer = replace(answer, outcome=replace(outcome, waiting=len(waiting)))
             self.counts["refusals", outcome.reason] += 1
         else:
             self.counts["commands", type(_inner(ticket)).__name__] += 1
         ticket.reply(answer)
 
-    def _serve_waiting(self, *, final: bool) -> None:
+    def _retry_waiters(self, *, final: bool) -> None:
         """End the waits that have timed out, and retry those whose claims may be free, in order of arrival."""
-        for ticket, refusal in self._room.ended(float("inf") if final else self.now()):
+        for ticket, refusal in self._wait_queue.ended(float("inf") if final else self.now()):
             self._reply(ticket, Answered(refusal, self._state.seq, self.now()))
         while self._freed and self.granting:
             freed, self._freed = self._freed, set()
-            self._transact_batch(self._room.waiting_for(freed))
+            self._transact_batch(self._wait_queue.waiting_for(freed))
 
     # ---- the journal ----
 
@@ -380,13 +380,13 @@ class Hub:
             self.began_at = state.seq
         self._due = DueLeases(state)
         self._last_now = max(self._last_now, state.last_at)
-        self._freed = self._room.tasks()  # the batch in doubt may have ended any of it
+        self._freed = self._wait_queue.tasks()  # the batch in doubt may have ended any of it
         self._state = state
         self._suspect_batch, self._deciding_since, self._trouble, self._behind = "", None, "", False
         self._notify([])
         if self._term != self._journal.term:
             self._term = self._journal.term
-            self._begin()
+            self._prepare_to_grant()
 
     def _snapshot_if_due(self) -> None:
         """Capture a snapshot in another thread. The state is immutable, so the writer can go on."""
@@ -407,7 +407,7 @@ class Hub:
                 self._needs_compaction = False
                 log.warning("the journal could not be compacted: %s", error)
 
-    def _keep(self, snapshot: Snapshot) -> None:
+    def _save_snapshot(self, snapshot: Snapshot) -> None:
         """Store a finished snapshot. A failure costs nothing but a longer replay."""
         self._capturing = False
         try:

@@ -12,7 +12,7 @@ from starlette.responses import Response
 
 from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_hub.api import responses
-from synapse_hub.api.requests import RAW, admit, filters, number, peer, read_command
+from synapse_hub.api.requests import RAW, check_session, filters, number, peer, read_command
 from synapse_hub.api.responses import UNMET
 from synapse_hub.core import notices
 from synapse_hub.core.commands import SendMessage
@@ -32,7 +32,7 @@ async def send(services: Services, request: Request) -> Response:
     if command.to:
         command = msgspec.structs.replace(command, to=addressee(services, command.to))
     if not peer(request) and (host := host_of(services, command.to)):
-        admit(request, services.hub.state, command.agent, services.hub.now())
+        check_session(request, services.hub.state, command.agent, services.hub.now())
         body = json.dumps(json.loads(request.scope[RAW]) | {"to": command.to}, ensure_ascii=False).encode()
         reply = await services.forwarder.ask(host, "/v2/messages", body)
         if dismissal.is_dismissal(reply):
@@ -43,7 +43,7 @@ async def send(services: Services, request: Request) -> Response:
     answered = await services.transact(command)
     if not command.to:
         return responses.of(answered)
-    unmet = stranger(services, command.to)
+    unmet = unknown_name_header(services, command.to)
     if may_be_misdirected(services, command.to, peer(request)):
         # The sender may have meant a machine that has left. It may as well be an agent that has yet to start.
         return responses.of(answered, unmet, kept_here=True)
@@ -55,7 +55,7 @@ async def messages(services: Services, request: Request) -> Response:
     given = filters(services, request, "agent", "since_seq")
     agent = agent_name(given.get("agent", ""))
     state, now = services.claims.state(), services.hub.now()
-    admit(request, state, agent, now)
+    check_session(request, state, agent, now)
     found = notices.unread(state, agent, now, number(given.pop("since_seq", "0"), "since_seq"))[:MAX_LISTED_MESSAGES]
     if found:
         services.mention(agent, found[-1].seq)
@@ -99,7 +99,7 @@ async def resources(services: Services, request: Request) -> Response:
 _NOBODY_NEAR = "*"
 
 
-def stranger(services: Services, name: str) -> dict[str, str]:
+def unknown_name_header(services: Services, name: str) -> dict[str, str]:
     """Build the header that says that no agent called ``name`` is known, with similar names. Empty if one is."""
     near = suggestions(services, name)
     return {} if near is None else {UNMET: _written(near)}

@@ -187,13 +187,13 @@ def principal(request: HTTPConnection) -> str:
     return of_user(uid)
 
 
-def admit(request: HTTPConnection, state: State, agent: str, now: float) -> None:
+def check_session(request: HTTPConnection, state: State, agent: str, now: float) -> None:
     """Raise `Rejected` if the name ``agent`` is bound to another session. For requests that bypass the writer."""
     if refused := impostor(state, agent, session_digest(request), now):
         raise Rejected.of(refused)
 
 
-def in_order(services: Services, request: HTTPConnection, task: TaskKey) -> None:
+def check_order(services: Services, request: HTTPConnection, task: TaskKey) -> None:
     """Reject a hub's request that its later one for the task has overtaken. Raises: Rejected."""
     order, hub = header(request, b"synapse-order"), peer(request)
     if hub and order and (refusal := services.order.check(hub, task, order, services.hub.now())):

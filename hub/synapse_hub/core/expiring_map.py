@@ -55,7 +55,7 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         found = self.entries.get(key)
         return found[2] if found else default
 
-    def lately(self, key: K, now: float, seconds: float) -> bool:
+    def added_within(self, key: K, now: float, seconds: float) -> bool:
         """Was ``key`` added less than ``seconds`` ago? See `near`."""
         found = self.entries.get(key)
         return found is not None and near(found[1], now, seconds)
@@ -75,9 +75,9 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
         self, key: K, at: float, value: V, *, keep_s: float = math.inf, capacity: float = math.inf
     ) -> ExpiringMap[K, V]:
         """Return a copy with ``key`` as the newest entry. Older ones beyond ``keep_s`` or ``capacity`` are evicted."""
-        return self.put_and_shed(key, at, value, keep_s=keep_s, capacity=capacity)[0]
+        return self.put_and_evict(key, at, value, keep_s=keep_s, capacity=capacity)[0]
 
-    def put_and_shed(
+    def put_and_evict(
         self, key: K, at: float, value: V, *, keep_s: float, capacity: float
     ) -> tuple[ExpiringMap[K, V], list[tuple[K, V]]]:
         """Do as `put`, and also return the evicted entries."""
@@ -86,13 +86,13 @@ class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
             order = order.delete(known[0])
         entries = entries.set(key, (self.next, at, value))
         order = order.set(self.next, key)
-        return ExpiringMap(entries, order, self.first, self.next + 1)._shed(at - keep_s, capacity)
+        return ExpiringMap(entries, order, self.first, self.next + 1)._evict(at - keep_s, capacity)
 
-    def younger(self, keep_after: float) -> ExpiringMap[K, V]:
+    def newer_than(self, keep_after: float) -> ExpiringMap[K, V]:
         """Return a copy without the entries that were added at or before ``keep_after``."""
-        return self._shed(keep_after, math.inf)[0]
+        return self._evict(keep_after, math.inf)[0]
 
-    def _shed(self, keep_after: float, capacity: float) -> tuple[ExpiringMap[K, V], list[tuple[K, V]]]:
+    def _evict(self, keep_after: float, capacity: float) -> tuple[ExpiringMap[K, V], list[tuple[K, V]]]:
         entries, order, first = self.entries, self.order, self.first
         gone: list[tuple[K, V]] = []
         while first < self.next:

@@ -66,7 +66,7 @@ class Finding(msgspec.Struct, frozen=True):
         }
 
 
-class Place(msgspec.Struct, frozen=True):
+class JudgedCheckout(msgspec.Struct, frozen=True):
     """The checkout in which changes are judged, and who works in it.
 
     ``settled``: the author of a change has had the time to report it.
@@ -84,7 +84,7 @@ class Place(msgspec.Struct, frozen=True):
     edits_unannounced: Callable[[str], bool] = lambda _: False
 
 
-def find(place: Place, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator[Finding]:
+def find(place: JudgedCheckout, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator[Finding]:
     """Attribute each of ``changes`` that lies in a claim to its author."""
     for seen in changes:
         claims = claims_at(seen.path)
@@ -108,7 +108,7 @@ def claims_at(state: State, namespace: str, worktree: str, now: float) -> Claims
     return found
 
 
-def _judged(place: Place, seen: Seen, claim: Claim) -> Finding | None:
+def _judged(place: JudgedCheckout, seen: Seen, claim: Claim) -> Finding | None:
     """Attribute one change; None if it does not matter. It is the holder's if nobody else works here."""
     if claim.kind is ClaimKind.LANDING:  # the tests of a landing write there
         return None
@@ -132,7 +132,7 @@ def _has_hooks(agent: str) -> bool:
     return agent_names.is_session(agent) and program_of(agent) is not None
 
 
-def evidence(place: Place, findings: Iterable[Finding]) -> list[RecordEvent]:
+def evidence(place: JudgedCheckout, findings: Iterable[Finding]) -> list[RecordEvent]:
     """Make the commands that record the foreign edits that are sure, one for each writer and holder."""
     groups: dict[tuple[str, str, bool], list[Finding]] = {}
     for finding in findings:

@@ -18,7 +18,7 @@ from synapse_hub.core.events import (
     NamespaceCeded,
     NamespaceInherited,
 )
-from synapse_hub.core.namespace_owners import contested
+from synapse_hub.core.namespace_owners import contested_refusal
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.core.state import State
 
@@ -72,7 +72,7 @@ def decide_inherit(state: State, command: InheritNamespace, now: float) -> Outco
     if known is None or known.owner != command.giver:
         return Refusal("NOT_AUTHORISED", f"{command.giver} does not own {namespace} as far as {command.owner} knows")
     if known.contested_by:
-        return contested(namespace, known)
+        return contested_refusal(namespace, known)
     if len(state.answers) + len(holdings.answers) > MAX_IDEMPOTENCY_KEYS:
         detail = f"{command.owner} has no room for {len(holdings.answers)} more idempotency keys"
         return Refusal("QUOTA_EXCEEDED", detail, "Try again later")

@@ -66,7 +66,7 @@ def decide_acknowledge(state: State, command: Acknowledge, now: float) -> Decide
 
 def decide_note(state: State, command: AddNote, now: float) -> Decided:
     """Add a note to the board, unless it repeats the agent's last one."""
-    event, last = event_from(NoteAdded, command, now), state.board.said_last(command.agent)
+    event, last = event_from(NoteAdded, command, now), state.board.last_note_of(command.agent)
     if last and replace(last, at=now) == event:
         return Decided([], asdict(last))
     return Decided([event], asdict(event))

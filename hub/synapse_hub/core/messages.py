@@ -88,7 +88,7 @@ def delivered(mail: Mail, seq: int, sent: MessageSent) -> Mail:
         first = next(at for at, one in enumerate(chat) if near(one.sent.at, sent.at, constants.CHAT_RETENTION_SECONDS))
         mail = replace(mail, chat=chat[first:])
     else:
-        mail = _enclosed(mail, message, sent.to)
+        mail = _put_in_inbox(mail, message, sent.to)
     if sent.origin:
         way, most = (sent.origin, sent.to or ""), constants.MAX_REMEMBERED_READERS
         mail = replace(mail, arrived=mail.arrived.put(way, sent.at, sent.number, capacity=most))
@@ -99,7 +99,7 @@ def delivered(mail: Mail, seq: int, sent: MessageSent) -> Mail:
     return mail
 
 
-def _enclosed(mail: Mail, message: Message, to: str) -> Mail:
+def _put_in_inbox(mail: Mail, message: Message, to: str) -> Mail:
     """Put ``message`` into its inbox. A full inbox drops its own oldest message before any other's."""
     notice = message.notice
     order, capacity, most = (
@@ -109,7 +109,7 @@ def _enclosed(mail: Mail, message: Message, to: str) -> Mail:
     )
     box, over = _bounded((*mail.box(to), message), most, notice=notice)
     before = _all_without(order, over)
-    order, gone = before.put_and_shed(
+    order, gone = before.put_and_evict(
         message.seq, message.sent.at, to, keep_s=constants.LETTER_RETENTION_SECONDS, capacity=capacity
     )
     boxes = mail.boxes.set(to, box)
@@ -215,7 +215,7 @@ class Board(msgspec.Struct, frozen=True):
         """
         return (offer for offer in self.offers if now < offer.expires_at <= now + constants.MAXIMUM_TTL_SECONDS)
 
-    def said_last(self, agent: str) -> NoteAdded | None:
+    def last_note_of(self, agent: str) -> NoteAdded | None:
         """The newest note of ``agent``."""
         return next((note.added for note in reversed(self.notes) if note.added.agent == agent), None)
 

@@ -55,7 +55,7 @@ class Names(msgspec.Struct, frozen=True):
                 if used := keys.get(agent):
                     keys = keys.put(agent, event.at, used[1])
                 live = live.set(agent, event)
-                absent = absent.without(agent).younger(event.at - DEFAULT_LEASE_OFFLINE_TTL)
+                absent = absent.without(agent).newer_than(event.at - DEFAULT_LEASE_OFFLINE_TTL)
             case NameDisconnected():
                 if owner := live.get(agent):
                     live, ttl = live.delete(agent), DEFAULT_LEASE_OFFLINE_TTL

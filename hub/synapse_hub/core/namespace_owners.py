@@ -55,15 +55,15 @@ def forbidden(team: Team, namespace: str) -> Refusal | None:
     if known is None:
         return None
     if known.contested_by:
-        return contested(namespace, known)
+        return contested_refusal(namespace, known)
     if known.handing_over:
-        return in_transit(namespace, known)
+        return transfer_refusal(namespace, known)
     if not known.mine:
         return Refusal("UNGOVERNED", f"{known.owner} owns {namespace}, so this hub grants nothing in it", "Try again")
     return None
 
 
-def in_transit(namespace: str, known: Governed) -> Refusal:
+def transfer_refusal(namespace: str, known: Governed) -> Refusal:
     """Refuse a command in a namespace that is being transferred."""
     return Refusal(
         "OWNER_UNREACHABLE",
@@ -72,7 +72,7 @@ def in_transit(namespace: str, known: Governed) -> Refusal:
     )
 
 
-def contested(namespace: str, known: Governed) -> Refusal:
+def contested_refusal(namespace: str, known: Governed) -> Refusal:
     """Refuse a command in a namespace that several hubs claim to own. Spec: INV-CR-4."""
     return Refusal(
         "CONTESTED",

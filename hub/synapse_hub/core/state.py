@@ -79,7 +79,7 @@ class State(msgspec.Struct, frozen=True):
             if (claim := self.live(key, now)) and not claim.revoked:
                 yield claim
 
-    def charged(self, principal: str, now: float) -> int:
+    def count_claims(self, principal: str, now: float) -> int:
         """Count the live claims that count against the quota of ``principal``."""
         return sum(self.claims[key].live(now) for key in self.by_principal.get(principal, Map()))
 
@@ -109,7 +109,7 @@ class State(msgspec.Struct, frozen=True):
 
     def denied_lately(self, event: events.Evidence) -> bool:
         """Is the same evidence on record from the last minute? A loop must not flood the journal."""
-        return self.denials.lately(denial_key(event), event.at, constants.DENIAL_COALESCE_SECONDS)
+        return self.denials.added_within(denial_key(event), event.at, constants.DENIAL_COALESCE_SECONDS)
 
 
 def apply(state: State, event: events.Event) -> State:

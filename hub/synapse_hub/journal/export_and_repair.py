@@ -71,14 +71,16 @@ def salvage(connection: sqlite3.Connection) -> Intact:
         oldest = None
     for base in bases:
         base.check_format()
-    first = follow(oldest, read(connection, oldest.seq if oldest else 0))
+    first = replay_intact(oldest, read(connection, oldest.seq if oldest else 0))
     if not first.damage:
         return first
-    best = max((first, *(follow(base, read(connection, base.seq)) for base in bases)), key=lambda one: one.state.seq)
+    best = max(
+        (first, *(replay_intact(base, read(connection, base.seq)) for base in bases)), key=lambda one: one.state.seq
+    )
     return msgspec.structs.replace(best, damage=best.damage or first.damage)
 
 
-def follow(base: Snapshot | None, records: Iterator[Record]) -> Intact:
+def replay_intact(base: Snapshot | None, records: Iterator[Record]) -> Intact:
     """Replay ``records`` on ``base`` up to the first damaged one. Raises: NewerFormat."""
     try:
         state, head = (restore(base), base.head) if base else (State(), GENESIS)
@@ -118,7 +120,7 @@ def verify(directory: str) -> dict[str, Any]:
             snapshots = read_snapshots(connection)
     except (NewerFormat, StoreError, *SQLITE_ERRORS) as error:
         return {"ok": False, "events": 0, "epoch": 0, "hub_id": mark and mark.hub_id, "detail": str(error)}
-    detail = found.damage or _against(found, mark)
+    detail = found.damage or _describe_loss(found, mark)
     if not detail and not all(snapshot.whole() for snapshot in snapshots):
         detail = "a snapshot is damaged; the hub replays without it"
     return {
@@ -131,7 +133,7 @@ def verify(directory: str) -> dict[str, Any]:
     }
 
 
-def _against(found: Intact, mark: Mark | None) -> str:
+def _describe_loss(found: Intact, mark: Mark | None) -> str:
     """Say which acknowledged events ``found`` lacks; '' if it has them all."""
     seq = found.state.seq
     if mark is None:
@@ -191,7 +193,7 @@ def _attach(copy: sqlite3.Connection, attached: Mapping[str, bytes]) -> None:
 def attachments(source: str) -> dict[str, bytes]:
     """Read the files that `export` stored in ``source``, by name. Raises: ArchiveError."""
     with _source_errors(source):
-        if json_lines_export.is_one(source):
+        if json_lines_export.is_json_lines(source):
             return {}
         with closing(open_reader(source)) as connection:
             if not _has_table(connection, "attachments"):
@@ -244,7 +246,7 @@ def restart(directory: str, source: str) -> dict[str, Any]:
         row = seal(notice, row.seq + 1, row.incarnation, "import", row.hash)
         new_rows.append(row)
     _build(path + ".fresh", found, new_rows)
-    kept = _keep(directory)
+    kept = _back_up(directory)
     # Write the mark first. After a crash here the old journal is behind its mark, so the hub refuses it.
     file = MarkFile(os.path.join(directory, "journal.mark"))
     turn, epoch = mark.turn + 1 if mark else 0, restored.epoch
@@ -254,7 +256,7 @@ def restart(directory: str, source: str) -> dict[str, Any]:
         files.remove(path + suffix)
     os.replace(path + ".fresh", path)
     sync_file(directory)
-    said = [found.damage, "" if source else _against(found, mark)]
+    said = [found.damage, "" if source else _describe_loss(found, mark)]
     return {
         "events": row.seq,
         "incarnation": row.incarnation,
@@ -298,9 +300,9 @@ def _read_source(source: str) -> tuple[Intact, Mark | None]:
     """Read the journal in ``source``, and its mark if it is an export. Raises: ArchiveError."""
     mark: Mark | None
     with _source_errors(source):
-        if json_lines_export.is_one(source):
+        if json_lines_export.is_json_lines(source):
             mark, base, rows = json_lines_export.read(source)
-            found = follow(base, iter(rows))
+            found = replay_intact(base, iter(rows))
         else:
             check_format(source)
             with closing(open_reader(source)) as connection:
@@ -349,7 +351,7 @@ def _build(path: str, found: Intact, new_rows: list[Record]) -> None:
     sync_file(path)
 
 
-def _keep(directory: str) -> str:
+def _back_up(directory: str) -> str:
     """Back up the journal and its mark into a new directory, and return that."""
     parent = os.path.join(directory, KEPT)
     os.makedirs(parent, mode=0o700, exist_ok=True)
@@ -365,7 +367,7 @@ def _keep(directory: str) -> str:
 def put_aside(directory: str) -> str:
     """Back up the journal in ``directory`` and delete it. Returns the backup's path. Raises: NewerFormat."""
     check_format(os.path.join(directory, "journal.db"))
-    kept = _keep(directory)
+    kept = _back_up(directory)
     _remove(os.path.join(directory, "journal.db"))
     files.remove(os.path.join(directory, "journal.mark"))
     return kept

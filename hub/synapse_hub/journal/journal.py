@@ -123,9 +123,9 @@ class Journal:
         """
         if not self.leads:
             return State()
-        return self._go_on(*_replayed(self._store, self._mark))
+        return self._resume_at(*_replayed(self._store, self._mark))
 
-    def _go_on(self, state: State, head: bytes) -> State:
+    def _resume_at(self, state: State, head: bytes) -> State:
         self._head, self._seq = head, state.seq
         seqs = [snapshot.seq for snapshot in self._store.snapshots()]
         self._snapshot_seq = max(seqs, default=0)
@@ -170,13 +170,13 @@ class Journal:
             StoreError, OSError: the store is not available. Retry later.
             JournalBroken: the rows fail their checks.
         """
-        identity, state, head, committed = self._store.renew(partial(self._examined, batch))
-        self._go_on(state, head)
+        identity, state, head, committed = self._store.renew(partial(self._replay_store, batch))
+        self._resume_at(state, head)
         self._advance(Mark(*identity, state.seq, state.epoch, head.hex(), self._mark.turn + 1))
         self._mark_file.sync()
         return state, committed
 
-    def _examined(self, batch: str, store: SqliteStore) -> tuple[tuple[str, int], State, bytes, bool]:
+    def _replay_store(self, batch: str, store: SqliteStore) -> tuple[tuple[str, int], State, bytes, bool]:
         """Replay ``store``. Returns its identity, its state, its last hash, and whether it has ``batch``."""
         identity = store.identity(self.hub_id, self.incarnation)
         # The mark applies only to the journal that it was written for.

@@ -50,7 +50,7 @@ class _Trailer(msgspec.Struct):
     sha256: str = ""
 
 
-def is_one(path: str) -> bool:
+def is_json_lines(path: str) -> bool:
     """Does the file begin like JSON? Raises: OSError."""
     return files.read(path, 64).removeprefix(codecs.BOM_UTF8).lstrip().startswith(b"{")
 

@@ -69,9 +69,9 @@ class Roster:
             elif isinstance(event, NameReleased):
                 self._end(event.agent, _NORMAL, "released")
             elif isinstance(event, MessageSent):
-                self._stir(event.to)
+                self._wake(event.to)
 
-    def _stir(self, to: str | None) -> None:
+    def _wake(self, to: str | None) -> None:
         """Wake the connections of ``to``, or all for None, to fetch their messages."""
         bound = self._hub.state.names.live.get(to) if to is not None else None
         concerned = (

@@ -43,7 +43,7 @@ def read_token(token: str) -> tuple[bytes, bytes]:
     return raw[:_FINGERPRINT_BYTES], raw[_FINGERPRINT_BYTES:]
 
 
-def is_of(fingerprint: bytes, certificate: bytes) -> bool:
+def matches_certificate(fingerprint: bytes, certificate: bytes) -> bool:
     """Does ``fingerprint`` come from this certificate?"""
     return secrets.compare_digest(_digest(certificate), fingerprint)
 

@@ -20,7 +20,7 @@ from synapse_hub import hub_config
 from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceGoverned, OwnershipContested, OwnershipSettled
-from synapse_hub.core.namespace_owners import Governed, Team, contested, in_transit, with_ownership
+from synapse_hub.core.namespace_owners import Governed, Team, contested_refusal, transfer_refusal, with_ownership
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.hub_config import Edits, HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import StoreError
@@ -62,9 +62,9 @@ def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> 
         return Ownership("local")
     known = team.governed.get(namespace)
     if known is not None and known.contested_by:
-        return Ownership("contested", known.owner, contested(namespace, known))
+        return Ownership("contested", known.owner, contested_refusal(namespace, known))
     if known is not None and known.handing_over:
-        return Ownership("ungoverned", known.owner, in_transit(namespace, known))
+        return Ownership("ungoverned", known.owner, transfer_refusal(namespace, known))
     if file is not None and (entry := file.namespaces.get(namespace)) is not None:
         return Ownership("local" if entry.owner == file.id else "remote", entry.owner)
     if not problem and not team.governed and not (file and file.namespaces):
@@ -114,7 +114,7 @@ class Membership:
         self._identity: Identity | None = None
         self._keys: tuple[HubFile, dict[str, Ed25519PublicKey]] | None = None
         self.file: HubFile | None = None
-        # The file as `load` last read it, before `caught_up`.
+        # The file as `load` last read it, before `with_later_transfers`.
         self._as_read: HubFile | None = None
         # What is wrong with the file.
         self.problem = ""
@@ -143,7 +143,7 @@ class Membership:
         before = self.settings
         try:
             file = self._as_read = hub_config.read(self._directory)
-            self.file, self.problem = file and self.caught_up(file), ""
+            self.file, self.problem = file and self.with_later_transfers(file), ""
         except hub_config.HubFileBroken as error:
             log.error("%s", error)
             self.file, self.problem = None, str(error)
@@ -169,9 +169,9 @@ class Membership:
                 self.load_identity()
             except (OSError, ValueError) as error:
                 log.error("no other hub can be asked: %s", error)
-        self.tell_clients()
+        self.write_projects_file()
 
-    def caught_up(self, file: HubFile) -> HubFile:
+    def with_later_transfers(self, file: HubFile) -> HubFile:
         """Return ``file`` with the owners from later transfers that the journal knows. Spec: INV-MH-1."""
         entries = dict(file.namespaces)
         for name, known in self._hub.state.team.governed.items():
@@ -190,7 +190,7 @@ class Membership:
             return False
         try:
             heard, self._unread = self._unread, False
-            return self.owners.hear(leads=not self._hub.behind) or heard
+            return self.owners.sync(leads=not self._hub.behind) or heard
         except (StoreError, sqlite3.Error, OSError, hub_config.HubFileBroken, ValueError) as error:
             log.warning("nothing is heard of the hubs that share the journal: %s", error)
             return False
@@ -243,21 +243,21 @@ class Membership:
             if self.owners and file.id:
                 self.load_identity()  # which the others need as well
                 self.owners.announce(file)
-                self.owners.tell(file)
+                self.owners.publish(file)
             is_edited = bool(self.unread_change())
             if is_edited:
                 log.warning("hub.toml is rewritten without an edit that the hub had not read. See hub.toml.before")
             hub_config.write(self._directory, file, keeps_old=is_edited)
         self.load()
 
-    async def hear_urls(self, name: str, urls: Collection[str]) -> None:
+    async def store_urls(self, name: str, urls: Collection[str]) -> None:
         """Store the other ``urls`` of the peer ``name``. The address by which this hub joined it stays the first."""
         peer = self.peers.get(name)
         if peer is None or not urls or set(urls) | {peer.url} == set(peer.urls):
             return
         await self._change_peer(name, also=tuple(url for url in urls if url != peer.url))
 
-    async def hear_new_url(self, name: str, url: str) -> None:
+    async def store_new_url(self, name: str, url: str) -> None:
         """Store the new address of the peer ``name``, unless the known one still works, as a tunnel's may."""
         peer = self.peers.get(name)
         if peer is None or url in peer.urls:
@@ -276,7 +276,7 @@ class Membership:
             except (hub_config.HubFileBroken, OSError, StoreError, ValueError) as error:
                 log.warning("cannot write the address of %s to hub.toml: %s", name, error)
 
-    async def hear_edits(self, peer: str, namespace: str, value: str) -> None:
+    async def store_edits(self, peer: str, namespace: str, value: str) -> None:
         """Store the setting ``edits`` that ``peer`` reports, if it owns the namespace.
 
         Every batch of the feed repeats the value, so a failed write is retried.
@@ -298,7 +298,7 @@ class Membership:
         """Record the release that the peer ``name`` runs."""
         self.versions[name] = version if _VERSION_FORM.fullmatch(version) else ""
 
-    def tell_clients(self) -> None:
+    def write_projects_file(self) -> None:
         """Write the file from which clients learn which remotes belong to which namespace."""
         # A standby has not replayed the journal, and a file that is broken names nothing.
         entries: dict[str, Governed | Namespace] = {**self._hub.state.team.governed, **self.settings.namespaces}

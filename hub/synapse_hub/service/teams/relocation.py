@@ -40,11 +40,11 @@ async def relocate(services: Services, entry: RegisterWorktree) -> dict[str, Any
         # These go first, since a claim on one worktree still excludes if it finds its paths taken.
         claims = await _left_behind(services, entry)
         for claim in (*claims, *_in_worktree(services, entry)):
-            await _follow(services, claim, entry, report)
+            await _move_claim(services, claim, entry, report)
     return report
 
 
-async def _follow(services: Services, claim: Claim, entry: RegisterWorktree, report: dict[str, Any]) -> None:
+async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree, report: dict[str, Any]) -> None:
     """Move one claim, and add the outcome to ``report``."""
     namespace = entry.namespace
     if namespace_change.stays_on_machine(services, claim, namespace):
