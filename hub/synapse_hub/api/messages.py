@@ -12,7 +12,7 @@ from starlette.responses import Response
 
 from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_hub.api import responses
-from synapse_hub.api.requests import RAW, admit, filters, number, peer, read_command
+from synapse_hub.api.requests import RAW, check_session, filters, number, peer, read_command
 from synapse_hub.api.responses import UNMET
 from synapse_hub.core import notices
 from synapse_hub.core.commands import SendMessage
@@ -27,12 +27,12 @@ from synapse_hub.team import dismissal
 
 
 async def send(services: Services, request: Request) -> Response:
-    """``POST /v2/messages``; ``seq`` of the answer is the message's number."""
+    """Store or forward a message (``POST /v2/messages``). ``seq`` of the answer is the message's number."""
     command = await read_command(services, request, SendMessage)
     if command.to:
         command = msgspec.structs.replace(command, to=addressee(services, command.to))
     if not peer(request) and (host := host_of(services, command.to)):
-        admit(request, services.hub.state, command.agent, services.hub.now())
+        check_session(request, services.hub.state, command.agent, services.hub.now())
         body = json.dumps(json.loads(request.scope[RAW]) | {"to": command.to}, ensure_ascii=False).encode()
         reply = await services.forwarder.ask(host, "/v2/messages", body)
         if dismissal.is_dismissal(reply):
@@ -43,7 +43,7 @@ async def send(services: Services, request: Request) -> Response:
     answered = await services.transact(command)
     if not command.to:
         return responses.of(answered)
-    unmet = stranger(services, command.to)
+    unmet = unknown_name_header(services, command.to)
     if may_be_misdirected(services, command.to, peer(request)):
         # The sender may have meant a machine that has left. It may as well be an agent that has yet to start.
         return responses.of(answered, unmet, kept_here=True)
@@ -51,11 +51,11 @@ async def send(services: Services, request: Request) -> Response:
 
 
 async def messages(services: Services, request: Request) -> Response:
-    """``GET /v2/messages?agent=NAME&since_seq=SEQ``: what lies after the watermark, and after ``since_seq``."""
+    """List an agent's messages after its watermark and after ``since_seq`` (``GET /v2/messages``)."""
     given = filters(services, request, "agent", "since_seq")
     agent = agent_name(given.get("agent", ""))
     state, now = services.claims.state(), services.hub.now()
-    admit(request, state, agent, now)
+    check_session(request, state, agent, now)
     found = notices.unread(state, agent, now, number(given.pop("since_seq", "0"), "since_seq"))[:MAX_LISTED_MESSAGES]
     if found:
         services.mention(agent, found[-1].seq)
@@ -68,7 +68,7 @@ async def messages(services: Services, request: Request) -> Response:
 
 
 def count_unread(services: Services, agent: str) -> int:
-    """Count what `messages` would list. Every answer asks, so an empty mailbox is seen first."""
+    """Count what `messages` would list. Every response calls this, so an empty mailbox returns early."""
     now = services.hub.now()
     if not services.hub.state.mail.pending(agent, now):
         return 0
@@ -99,14 +99,14 @@ async def resources(services: Services, request: Request) -> Response:
 _NOBODY_NEAR = "*"
 
 
-def stranger(services: Services, name: str) -> dict[str, str]:
-    """A header for the answer where nobody called ``name`` was ever met, with those who may be meant; else none."""
+def unknown_name_header(services: Services, name: str) -> dict[str, str]:
+    """Build the header that says that no agent called ``name`` is known, with similar names. Empty if one is."""
     near = suggestions(services, name)
     return {} if near is None else {UNMET: _written(near)}
 
 
 def renamed(value: str, say: Callable[[str], str]) -> str:
-    """The value of such a header with everyone as ``say`` calls them."""
+    """Translate each name in the value of an `UNMET` header with ``say``."""
     return value if value == _NOBODY_NEAR else _written([say(unquote(name)) for name in value.split(",")])
 
 

@@ -19,7 +19,7 @@ from synapse_hub.journal.rows_and_snapshots import Record, Snapshot
 
 
 class Export(NamedTuple):
-    """``mark``: the hub's id, and the event at which ``rows`` must end."""
+    """A parsed export. ``mark``: the hub's id, and the event at which ``rows`` must end."""
 
     mark: Mark
     base: Snapshot | None
@@ -50,7 +50,7 @@ class _Trailer(msgspec.Struct):
     sha256: str = ""
 
 
-def is_one(path: str) -> bool:
+def is_json_lines(path: str) -> bool:
     """Does the file begin like JSON? Raises: OSError."""
     return files.read(path, 64).removeprefix(codecs.BOM_UTF8).lstrip().startswith(b"{")
 
