@@ -170,7 +170,7 @@ def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[browser.Brows
 @pytest.fixture
 def before_the_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
     """Commands meet leases that have run out before the writer has got to them by itself."""
-    monkeypatch.setattr("synapse_hub.waiting_claims.DueLeases.follow", lambda *_: None)
+    monkeypatch.setattr("synapse_hub.waiting_claims.DueLeases.add_leases", lambda *_: None)
 
 
 @pytest.fixture(autouse=True)

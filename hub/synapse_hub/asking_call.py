@@ -47,7 +47,7 @@ def by_id(call_id: str | None) -> Finder:
 
 
 @contextmanager
-def found(finder: Finder) -> Iterator[None]:
+def using_finder(finder: Finder) -> Iterator[None]:
     """Make `of` use ``finder`` during the block."""
     token = _finder.set(finder)
     try:
@@ -61,7 +61,7 @@ def with_current_call(function: Callable[P, T]) -> Callable[P, T]:
     finder = _finder.get()
 
     def run(*arguments: P.args, **options: P.kwargs) -> T:
-        with found(finder):
+        with using_finder(finder):
             return function(*arguments, **options)
 
     return run

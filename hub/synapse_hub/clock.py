@@ -43,7 +43,7 @@ class LeaseClock:
     def now(self) -> float:
         return self._offset + boot_seconds()
 
-    def go_by(self, offset: float) -> None:
+    def set_offset(self, offset: float) -> None:
         """Set the clock so that it showed ``offset`` at boot, and store that. Raises: OSError."""
         self._offset = offset
         files.write(self._path, msgspec.json.encode(Anchor(boot_id(), 0.0, offset)), 0o600)

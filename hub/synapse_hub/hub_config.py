@@ -38,7 +38,7 @@ class NewerFormat(ValueError):
     """A newer release wrote the file, so this one must neither use nor replace it."""
 
 
-class Place(msgspec.Struct, frozen=True):
+class ListenAddress(msgspec.Struct, frozen=True):
     """An address to listen at. Port 0 asks for a free port, which is then written to the file."""
 
     host: str
@@ -89,8 +89,8 @@ class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """
 
     id: str = ""
-    loopback: Place | None = None
-    listen: Place | None = None
+    loopback: ListenAddress | None = None
+    listen: ListenAddress | None = None
     peers: dict[str, Peer] = {}
     namespaces: dict[str, Namespace] = {}
     journal: str = ""
@@ -147,7 +147,7 @@ def parse(text: str, *, strict: bool = True) -> HubFile:
             document[table] = {name: _known_keys(entry, kind) for name, entry in document.get(table, {}).items()}
     for name in ("loopback", "listen"):
         if name in document:
-            document[name] = msgspec.structs.asdict(place(document[name]))
+            document[name] = msgspec.structs.asdict(parse_address(document[name]))
     try:
         file = msgspec.convert(document, HubFile)
     except msgspec.ValidationError as error:
@@ -171,13 +171,13 @@ def _known_keys(table: dict[str, Any], kind: type[msgspec.Struct]) -> dict[str, 
     return {name: value for name, value in table.items() if name in kind.__struct_fields__}
 
 
-def place(given: object) -> Place:
+def parse_address(given: object) -> ListenAddress:
     """Parse ``HOST:PORT``. Raises: ValueError."""
     host, _, port = given.rpartition(":") if isinstance(given, str) else ("", "", "")
     host = host.removeprefix("[").removesuffix("]")
     if not host or not host.isprintable() or not port.isascii() or not port.isdigit() or int(port) > 65535:
         raise ValueError(f"{given!r} is not a valid listen address. Use HOST:PORT, with port 0 for any free port")
-    return Place(host, int(port))
+    return ListenAddress(host, int(port))
 
 
 def _check(file: HubFile) -> None:

@@ -49,7 +49,7 @@ class Waiter(msgspec.Struct, frozen=True):
 T = TypeVar("T", bound=Hashable)
 
 
-class WaitingRoom(Generic[T]):
+class WaitQueue(Generic[T]):
     """The queue of waiting claims, in order of arrival. Each is identified by a ``T``."""
 
     def __init__(self) -> None:
@@ -135,7 +135,7 @@ class DueLeases:
         """When the first lease may expire."""
         return self._heap[0][0] if self._heap else None
 
-    def follow(self, events: Iterable[Event]) -> None:
+    def add_leases(self, events: Iterable[Event]) -> None:
         """Queue the leases that these events begin or shorten."""
         for event in events:
             if isinstance(event, ClaimGranted | TaskHandedOff):
@@ -143,7 +143,7 @@ class DueLeases:
             elif isinstance(event, ClaimRevoked):
                 heapq.heappush(self._heap, (event.lease_expires_at, event.epoch, event.key))
 
-    def take(self, state: State, now: float, most: int) -> list[TaskKey]:
+    def pop_expired(self, state: State, now: float, most: int) -> list[TaskKey]:
         """Remove and return up to ``most`` tasks whose lease has expired at ``now``."""
         due: list[TaskKey] = []
         while self._heap and self._heap[0][0] <= now and len(due) < most:

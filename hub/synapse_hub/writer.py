@@ -33,7 +33,7 @@ from synapse_hub.core.state import State, apply_all
 from synapse_hub.journal.journal import Journal, JournalBroken, Mark
 from synapse_hub.journal.rows_and_snapshots import Snapshot, capture
 from synapse_hub.journal.sqlite_store import LedByAnother, StoreError
-from synapse_hub.waiting_claims import Deadline, DueLeases, WaitingRoom
+from synapse_hub.waiting_claims import Deadline, DueLeases, WaitQueue
 
 MAX_BATCH = 256
 # Upper bounds of the histogram of batch durations in the metrics.
@@ -106,7 +106,7 @@ class Hub:
         self.began_at = state.seq
         self._inbox: queue.SimpleQueue[Ticket | Snapshot | None] = queue.SimpleQueue()
         self._due = DueLeases(state)
-        self._wait_queue = WaitingRoom[Ticket]()
+        self._wait_queue = WaitQueue[Ticket]()
         # Tasks that ended, or hold less than before, for those who wait for them.
         self._freed: set[TaskKey] = set()
         self._capturing = False
@@ -245,7 +245,7 @@ class Hub:
         else:
             self._refuse(tickets)
             self._recover()
-        if self.granting and (due := self._due.take(self._state, self.now(), _SWEEP_CHUNK)):
+        if self.granting and (due := self._due.pop_expired(self._state, self.now(), _SWEEP_CHUNK)):
             self._transact_batch([Ticket(ExpireDue(tasks=tuple(due)))])
         self._retry_waiters(final=not more)
         if self.granting:
@@ -323,7 +323,7 @@ class Hub:
     def _publish(self, state: State, events: Sequence[Event]) -> None:
         self._state, self._deciding_since = state, None
         if events:
-            self._due.follow(events)
+            self._due.add_leases(events)
             self._notify(events)
 
     def _answer(self, ticket: Ticket, answer: Answered) -> None:

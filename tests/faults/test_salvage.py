@@ -79,9 +79,9 @@ def test_it_goes_on_from_whatever_is_left(tmp_path: Path, harm: str) -> None:
     damaged = (home / DB).read_bytes() if (home / DB).exists() else None
     if damaged is None and not (home / MARK).exists():
         with pytest.raises(ArchiveError, match="no journal in"):
-            export_and_repair.restart(str(home), "")
+            export_and_repair.import_journal(str(home), "")
         return
-    done = export_and_repair.restart(str(home), "")
+    done = export_and_repair.import_journal(str(home), "")
     kept = Path(done["kept"]) / DB
     assert (kept.read_bytes() if kept.exists() else None) == damaged
     assert done["same_hub"] and ("lost" in done["detail"] or "nobody knows" in done["detail"])
@@ -100,7 +100,7 @@ def test_a_snapshot_behind_the_damage_is_gone_on_from(tmp_path: Path) -> None:
     journal.close()
     with closing(sqlite3.connect(home / DB)) as connection, connection:
         connection.execute("DELETE FROM events WHERE seq = 2")
-    done = export_and_repair.restart(str(home), "")
+    done = export_and_repair.import_journal(str(home), "")
     assert "event 2 is missing" in done["detail"] and "lost" not in done["detail"]
     with running(home) as rig:
         assert len(rig.hub.state.claims) == LAST
@@ -114,12 +114,12 @@ def test_a_backup_brings_its_hub_back_where_another_began_anew(tmp_path: Path) -
     fresh.mkdir()
     with running(fresh) as rig:
         assert rig.hub.hub_id != known
-    export_and_repair.restart(str(fresh), str(tmp_path / "out"))
+    export_and_repair.import_journal(str(fresh), str(tmp_path / "out"))
     with running(fresh) as rig:
         assert rig.hub.hub_id == known and len(rig.hub.state.claims) == LAST
     with running(tmp_path / "home") as rig:
         rig.answer(take("more", paths=("more",)))
-    assert export_and_repair.restart(str(home), str(tmp_path / "out"))["same_hub"]
+    assert export_and_repair.import_journal(str(home), str(tmp_path / "out"))["same_hub"]
 
 
 def test_no_damage_is_too_much_for_it(tmp_path: Path) -> None:
@@ -129,7 +129,7 @@ def test_no_damage_is_too_much_for_it(tmp_path: Path) -> None:
         shutil.rmtree(copies.scratch, ignore_errors=True)
         shutil.copytree(copies.killed if number % 2 else copies.stopped, copies.scratch)
         what = [(cut if number % 3 else flip)(copies.scratch, chance) for _ in range(3)]
-        export_and_repair.restart(str(copies.scratch), "")
+        export_and_repair.import_journal(str(copies.scratch), "")
         assert not os.path.lexists(copies.scratch / WAL), what
         journal = Journal(str(copies.scratch))
         assert journal.replay().epoch >= copies.state.epoch, what

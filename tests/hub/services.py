@@ -34,7 +34,7 @@ class DatabaseClock(LeaseClock):
     def now(self) -> float:
         return self._turned.now()
 
-    def go_by(self, offset: float) -> None:
+    def set_offset(self, offset: float) -> None:
         self._turned.at = offset + boot_seconds()
 
 

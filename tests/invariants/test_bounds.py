@@ -84,7 +84,7 @@ def test_inv_rr_2_remembered_denials_names_and_checkpoints_are_bounded(
     journal.close()
     for found in (live, replayed, restore(capture(live, b""))):
         assert sizes(found) == (5, 5, 5)
-    assert live.retained(("", "t11")) == 11 and live.retained(("", "t0")) is None
+    assert live.kept_checkpoint(("", "t11")) == 11 and live.kept_checkpoint(("", "t0")) is None
 
 
 def sizes(found: state.State) -> tuple[int, int, int]:
@@ -103,4 +103,4 @@ def test_inv_rr_2_a_checkpoint_outlives_its_claim_for_a_month_at_most(tmp_path: 
             rig.answer(take("sweep", "ben"))
             rig.answer(give("sweep", "ben"))
             clock.at += 2_592_000
-        assert rig.hub.state.retained(("", "old")) is None
+        assert rig.hub.state.kept_checkpoint(("", "old")) is None

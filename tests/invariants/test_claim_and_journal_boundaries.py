@@ -25,10 +25,10 @@ from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import State, apply, apply_all
 from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.journal import export_and_repair, journal
-from synapse_hub.journal.export_and_repair import restart
+from synapse_hub.journal.export_and_repair import import_journal
 from synapse_hub.journal.journal import Journal, JournalBroken, MarkFile, checked
 from synapse_hub.journal.rows_and_snapshots import GENESIS, capture, chain, restore, seal
-from synapse_hub.waiting_claims import Deadline, DueLeases, WaitingRoom
+from synapse_hub.waiting_claims import Deadline, DueLeases, WaitQueue
 from synapse_hub.writer import Hub
 from tests.hub.services import FakeClock, give, keyed, running, take
 from tests.invariants.failing_store import FailingStore, wait_until_granting
@@ -137,7 +137,7 @@ def test_inv_ll_1_the_hubs_clock_never_goes_back(tmp_path: Path) -> None:
 
 def test_only_what_time_may_heal_waits() -> None:
     """A scope that is no scope is none later either."""
-    room = WaitingRoom[int]()
+    room = WaitQueue[int]()
     deadline = Deadline(100.0, lambda: True)
     refusal = Refusal("INVALID_SCOPE", "no paths")
     assert room.admit(1, take("t1", "ana"), deadline, refusal, 0.0) is refusal and len(room) == 0
@@ -149,8 +149,8 @@ def test_inv_ll_2_an_extended_lease_is_swept_at_its_new_end_and_not_before() -> 
     state = after(State(), take("t1", ttl_s=100.0), 0.0)
     due = DueLeases(state)
     state = apply(state, LeaseExtended(at=60.0, namespace="", task_id="t1", lease_expires_at=160.0))
-    assert due.take(state, 100.0, 9) == [] and due.next_at() == 160.0
-    assert due.take(state, 160.0, 9) == [("", "t1")] and due.next_at() is None
+    assert due.pop_expired(state, 100.0, 9) == [] and due.next_at() == 160.0
+    assert due.pop_expired(state, 160.0, 9) == [("", "t1")] and due.next_at() is None
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere the monotonic clock counts sleep")
@@ -267,7 +267,7 @@ def test_inv_ef_1_without_mark_and_tail_an_import_goes_far_above(three: Path) ->
     os.unlink(three / "journal.mark")
     with closing(sqlite3.connect(three / "journal.db")) as connection, connection:
         connection.execute("DELETE FROM events WHERE seq > 1")
-    restart(str(three), "")
+    import_journal(str(three), "")
     with running(three) as rig:
         assert rig.answer(take("new", paths=("x",)))["epoch"] > 1000
 
@@ -280,7 +280,7 @@ def test_an_export_whose_head_was_altered_is_not_imported(three: Path) -> None:
     assert bad != whole
     (three / "bad").write_bytes(bad)
     with pytest.raises(export_and_repair.ArchiveError, match="altered"):
-        restart(str(three), str(three / "bad"))
+        import_journal(str(three), str(three / "bad"))
 
 
 def test_a_failed_append_wakes_those_who_wait(tmp_path: Path) -> None:

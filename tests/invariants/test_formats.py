@@ -98,7 +98,7 @@ def test_a_newer_journal_is_neither_read_nor_repaired(home, upgrade):
         export_and_repair.export(str(home), str(home / "out"))
     for source in ("", str(home.parent / "backup")):
         with pytest.raises(ArchiveError, match=NEWER):
-            export_and_repair.restart(str(home), source)
+            export_and_repair.import_journal(str(home), source)
     assert contents(home) == before
 
 
@@ -108,7 +108,7 @@ def test_a_newer_export_is_not_imported(home, tmp_path):
     before = contents(home), (tmp_path / "backup").read_bytes()
     for name in ("backup", "lines"):
         with pytest.raises(ArchiveError, match=NEWER):
-            export_and_repair.restart(str(home), str(tmp_path / name))
+            export_and_repair.import_journal(str(home), str(tmp_path / name))
     assert (contents(home), (tmp_path / "backup").read_bytes()) == before
 
 
@@ -126,7 +126,7 @@ def test_unknown_fields_columns_and_tables_are_ignored(home, tmp_path):
     export_and_repair.export(str(home), str(tmp_path / "out"))
     execute(tmp_path / "out", "UPDATE exported SET mark = json_set(mark, '$.later', 1)")
     (tmp_path / "other").mkdir()
-    export_and_repair.restart(str(tmp_path / "other"), str(tmp_path / "out"))
+    export_and_repair.import_journal(str(tmp_path / "other"), str(tmp_path / "out"))
     for directory in (home, tmp_path / "other"):
         state, _ = replayed(directory)
         assert [claim.task_id for claim in state.claims.values()] == ["login"]

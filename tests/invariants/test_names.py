@@ -276,7 +276,7 @@ def test_only_links_that_had_the_name_end_with_it(tmp_path: Path) -> None:
         before.bound = True
         for link in (before, after):
             roster.enter(link)
-        roster.follow([NameReleased(at=0.0, agent="ana")])
+        roster.handle_events([NameReleased(at=0.0, agent="ana")])
         assert before.ending == (1000, "released") and after.ending is None
 
 

@@ -143,7 +143,7 @@ def test_export_and_import_carry_a_journal_over(tmp_path: Path, rounds: int) -> 
         before = rig.hub.state
     document = export_and_repair.export(str(home), str(tmp_path / "out"))
     assert document["events"] == before.seq and os.stat(tmp_path / "out").st_mode & 0o777 == 0o600
-    imported = export_and_repair.restart(str(other), str(tmp_path / "out"))
+    imported = export_and_repair.import_journal(str(other), str(tmp_path / "out"))
     with running(other, FakeClock(time.time())) as rig:
         assert rig.hub.state.claims == before.claims
         assert rig.hub.mark.incarnation == imported["incarnation"] == 2
@@ -160,7 +160,7 @@ def test_an_older_backup_goes_on_above_every_epoch_and_seq_ever_issued(tmp_path:
     with running(tmp_path) as rig:
         last: dict[str, Any] = [rig.answer(take(f"n{n}", paths=(f"d{n}",))) for n in range(5)][-1]
         seq = rig.hub.state.seq
-    done = export_and_repair.restart(str(tmp_path), str(tmp_path / "backup"))
+    done = export_and_repair.import_journal(str(tmp_path), str(tmp_path / "backup"))
     assert sorted(os.listdir(done["kept"])) == ["journal.db", "journal.mark"]
     with running(tmp_path) as rig:
         assert set(rig.hub.state.claims) == {("", "t1")} and rig.hub.state.seq > seq
@@ -178,7 +178,7 @@ def test_a_broken_journal_starts_again_from_what_is_intact(tmp_path: Path, lost:
         alter(tmp_path, f"DELETE FROM events WHERE seq = {6 if lost == 'tail' else 3}")
     with pytest.raises(JournalBroken, match="hub import"):
         replayed(tmp_path)
-    done = export_and_repair.restart(str(tmp_path), "")
+    done = export_and_repair.import_journal(str(tmp_path), "")
     assert (Path(done["kept"]) / "journal.db").exists()
     with running(tmp_path) as rig:
         expected = {"tail": 5, "middle": 2, "mark": 6}[lost]
@@ -196,7 +196,7 @@ def test_an_export_that_was_altered_is_not_imported(tmp_path: Path) -> None:
     for bad in (whole.replace(b"ana", b"eve"), whole[: len(whole) // 2], b"", b"hello\n", b"\xff\xfe\n{}\n"):
         (tmp_path / "bad").write_bytes(bad)
         with pytest.raises(export_and_repair.ArchiveError):
-            export_and_repair.restart(str(tmp_path), str(tmp_path / "bad"))
+            export_and_repair.import_journal(str(tmp_path), str(tmp_path / "bad"))
         assert replayed(tmp_path) == before
     with pytest.raises(export_and_repair.ArchiveError, match="exists"):
         export_and_repair.export(str(tmp_path), str(tmp_path / "out"))

@@ -4,7 +4,7 @@ from synapse_hub.core.commands import HandOff, ReleaseClaim, TakeClaim
 from synapse_hub.core.decide import decide
 from synapse_hub.core.state import State, apply_all
 from synapse_hub.journal.rows_and_snapshots import capture, restore
-from synapse_hub.waiting_claims import Deadline, WaitingRoom
+from synapse_hub.waiting_claims import Deadline, WaitQueue
 
 
 def run(task, path, pid, agent="ci", **more):
@@ -41,7 +41,7 @@ def test_a_run_cannot_extend_or_end_the_next_holders_claim():
 
 
 def test_crossed_waits_are_a_cycle_only_from_inside_the_runs():
-    state, room = after(run("a", "a", 1, "eva"), run("b", "b", 2, "max")), WaitingRoom()
+    state, room = after(run("a", "a", 1, "eva"), run("b", "b", 2, "max")), WaitQueue()
 
     def wait(command):
         return room.admit(command.task_id, command, Deadline(9.0, lambda: True), decide(state, command, 1.0), 1.0)

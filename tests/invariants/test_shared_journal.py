@@ -175,7 +175,7 @@ def test_an_import_counts_for_all_hubs(tmp_path: Path, database: str) -> None:
     export_and_repair.export(str(a), str(tmp_path / "backup"))
     with running(b, FakeClock(time.time()), database=database) as second:
         latest = second.answer(take("t2", paths=("docs",)))["epoch"]
-    export_and_repair.restart(str(a), str(tmp_path / "backup"))
+    export_and_repair.import_journal(str(a), str(tmp_path / "backup"))
     with running(a, FakeClock(time.time()), database=database) as first:
         assert [key for _, key in first.hub.state.claims] == ["t1"]
         assert first.answer(take("t3", paths=("x",)))["epoch"] > latest

@@ -43,7 +43,7 @@ async def claims(services: Services, request: Request) -> Response:
     listing = {"claims": documents, "next": following}
     if silent := services.claims.silent_owner(asked):
         listing["unconfirmed_by"] = silent
-    if state.retained(asked) is not None:
+    if state.kept_checkpoint(asked) is not None:
         return responses.document(listing | {"checkpoint_kept": True}, state.seq, now)
     return responses.document(listing, state.seq, now)
 

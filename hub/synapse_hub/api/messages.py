@@ -105,7 +105,7 @@ def unknown_name_header(services: Services, name: str) -> dict[str, str]:
     return {} if near is None else {UNMET: _written(near)}
 
 
-def renamed(value: str, say: Callable[[str], str]) -> str:
+def translate_header(value: str, say: Callable[[str], str]) -> str:
     """Translate each name in the value of an `UNMET` header with ``say``."""
     return value if value == _NOBODY_NEAR else _written([say(unquote(name)) for name in value.split(",")])
 

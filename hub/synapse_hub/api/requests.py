@@ -13,7 +13,7 @@ from starlette.requests import ClientDisconnect, HTTPConnection, Request
 from synapse_git.base import constants
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.commands import Body, Command, Keyed, RecordEvent, TaskCommand
-from synapse_hub.core.name_ownership import impostor
+from synapse_hub.core.name_ownership import name_owned_refusal
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.state import State
 from synapse_hub.service.callers import digest, named, of_user, recipient
@@ -189,7 +189,7 @@ def principal(request: HTTPConnection) -> str:
 
 def check_session(request: HTTPConnection, state: State, agent: str, now: float) -> None:
     """Raise `Rejected` if the name ``agent`` is bound to another session. For requests that bypass the writer."""
-    if refused := impostor(state, agent, session_digest(request), now):
+    if refused := name_owned_refusal(state, agent, session_digest(request), now):
         raise Rejected.of(refused)
 
 
@@ -209,13 +209,13 @@ def filters(services: Services, request: Request, *known: str) -> dict[str, str]
     return given | {field: services.team.names.meant(name, peer(request)) for field, name in names.items()}
 
 
-def own_user(request: Request) -> None:
+def require_local_client(request: Request) -> None:
     """Reject a request of another hub. Raises: Rejected."""
     if peer(request):
         raise Rejected("NOT_AUTHORISED", "this is for the user of this hub")
 
 
-def other_hub(request: Request) -> str:
+def require_peer(request: Request) -> str:
     """Return the id of the hub that sent the request. Raises: Rejected, for a client of this machine."""
     if not peer(request):
         raise Rejected("NOT_AUTHORISED", "this route is for other hubs", "See the team here: GET /v2/team")

@@ -159,7 +159,7 @@ class _Conversation:
             await self._services.transact(
                 Acknowledge(agent=agent, session=link.secret_sha256, seq=max(0, frame.since_seq))
             )
-        link.stirred.set()  # what it missed
+        link.woken.set()  # what it missed
         welcome = {"secret": secret, "agent": agent, "hub_id": self._services.hub.hub_id}
         await self._say("welcome", welcome, answered.seq, answered.now)
         return link
@@ -240,8 +240,8 @@ class _Conversation:
         """Tell what nobody asked for: messages, in the hub's order, as fast as they are read; and the end."""
         with suppress(WebSocketDisconnect):
             while link.ending is None:
-                await link.stirred.wait()
-                link.stirred.clear()
+                await link.woken.wait()
+                link.woken.clear()
                 state, now = self._services.hub.state, self._services.hub.now()
                 for message in state.mail.waiting(link.agent, now, link.told):
                     link.told = message.seq

@@ -24,7 +24,7 @@ UNKNOWN = ""
 ClaimsAt = Callable[[str], Sequence[Claim]]
 
 
-class Seen(msgspec.Struct, frozen=True):
+class SeenChange(msgspec.Struct, frozen=True):
     """A file that changed at ``at`` by the wall clock, written by one of ``agents`` if there are any.
 
     ``restored``: somebody has put it back as HEAD has it.
@@ -42,7 +42,7 @@ class Finding(msgspec.Struct, frozen=True):
     ``sure``: no later report can change the author. ``may_be_own``: as in `ForeignEditSeen`.
     """
 
-    seen: Seen
+    seen: SeenChange
     claim: Claim
     agent: str
     sure: bool
@@ -84,7 +84,7 @@ class JudgedCheckout(msgspec.Struct, frozen=True):
     edits_unannounced: Callable[[str], bool] = lambda _: False
 
 
-def find(place: JudgedCheckout, changes: Iterable[Seen], claims_at: ClaimsAt) -> Iterator[Finding]:
+def find(place: JudgedCheckout, changes: Iterable[SeenChange], claims_at: ClaimsAt) -> Iterator[Finding]:
     """Attribute each of ``changes`` that lies in a claim to its author."""
     for seen in changes:
         claims = claims_at(seen.path)
@@ -108,7 +108,7 @@ def claims_at(state: State, namespace: str, worktree: str, now: float) -> Claims
     return found
 
 
-def _judged(place: JudgedCheckout, seen: Seen, claim: Claim) -> Finding | None:
+def _judged(place: JudgedCheckout, seen: SeenChange, claim: Claim) -> Finding | None:
     """Attribute one change; None if it does not matter. It is the holder's if nobody else works here."""
     if claim.kind is ClaimKind.LANDING:  # the tests of a landing write there
         return None

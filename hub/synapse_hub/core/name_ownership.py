@@ -30,7 +30,7 @@ from synapse_hub.core.state import State
 # ---- decisions ----
 
 
-def impostor(state: State, agent: str, session: str, now: float) -> Refusal | None:
+def name_owned_refusal(state: State, agent: str, session: str, now: float) -> Refusal | None:
     """Refuse with NAME_OWNED if ``agent`` is bound to another session. ``session``: the caller's digest, or ''."""
     owner = state.names.owner(agent, now)
     if owner is None or owner.secret_sha256 == session:

@@ -49,7 +49,7 @@ class Team(msgspec.Struct, frozen=True):
         return known is not None and term < known.term
 
 
-def forbidden(team: Team, namespace: str) -> Refusal | None:
+def ownership_refusal(team: Team, namespace: str) -> Refusal | None:
     """Refuse any command in a namespace that is contested, in transfer, or another hub's. Spec: INV-MH-1, INV-CR-4."""
     known = team.governed.get(namespace)
     if known is None:

@@ -99,7 +99,7 @@ class State(msgspec.Struct, frozen=True):
         quiet = now - since
         return quiet if quiet >= constants.QUIET_HOLDER_SECONDS else 0.0
 
-    def retained(self, key: TaskKey) -> Any:
+    def kept_checkpoint(self, key: TaskKey) -> Any:
         """The checkpoint that an ended claim left on the task, or None."""
         return self.checkpoints.value(key, None)
 

@@ -218,7 +218,7 @@ def _remove(path: str) -> None:
 # ---- import ----
 
 
-def restart(directory: str, source: str) -> dict[str, Any]:
+def import_journal(directory: str, source: str) -> dict[str, Any]:
     """Start a new incarnation from ``source``: an export, a journal file, or '' for the intact part of ours.
 
     The caller holds the hub's lock. The old journal is backed up, and the result names the backup. The hub keeps its id

@@ -20,7 +20,7 @@ class Changes:
         for event in self._followers:
             event.set()
 
-    async def follow(self, idle_s: float) -> AsyncIterator[bool]:
+    async def subscribe(self, idle_s: float) -> AsyncIterator[bool]:
         """Yield True at once and after each publication, and False after ``idle_s`` without one."""
         event = asyncio.Event()
         self._followers.add(event)

@@ -10,14 +10,14 @@ from synapse_git.agents import agent_names
 from synapse_git.base.bounded import trim
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.core.commands import ExtendLeases
-from synapse_hub.core.foreign_edits import Finding, JudgedCheckout, Seen, claims_at, evidence, find
+from synapse_hub.core.foreign_edits import Finding, JudgedCheckout, SeenChange, claims_at, evidence, find
 from synapse_hub.service.services import Services
 
 _MAX_AHEAD_OF_FEED = 1000
 
 
 async def judge(
-    services: Services, namespace: str, worktree: str, changes: Sequence[Seen], *, settled: bool = True
+    services: Services, namespace: str, worktree: str, changes: Sequence[SeenChange], *, settled: bool = True
 ) -> list[Finding]:
     """Record and return the ``changes`` that violate a claim. ``settled``: see `JudgedCheckout`."""
     state, now, moment = services.hub.state, services.hub.now(), time.time()
@@ -63,7 +63,7 @@ async def judge(
 async def judge_late_claims(services: Services) -> None:
     """Judge edits again whose files a colleague had claimed before the feed said so."""
     edits, now = services.checkouts.ahead_of_feed, services.hub.now()
-    claimed: dict[tuple[str, str], list[Seen]] = {}
+    claimed: dict[tuple[str, str], list[SeenChange]] = {}
     for key, seen in list(edits.items()):
         namespace, worktree, path = key
         granting = services.team.resolve(namespace)

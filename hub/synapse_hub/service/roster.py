@@ -28,7 +28,7 @@ class Link:
         # The number of the last message that it was told.
         self.told = 0
         self.ending: tuple[int, str] | None = None
-        self.stirred = asyncio.Event()
+        self.woken = asyncio.Event()
 
     @property
     def key(self) -> SessionKey:
@@ -37,7 +37,7 @@ class Link:
     def end(self, code: int, reason: str) -> None:
         """Ask the connection to close. The first code and reason count."""
         self.ending = self.ending or (code, reason)
-        self.stirred.set()
+        self.woken.set()
 
 
 class Roster:
@@ -61,7 +61,7 @@ class Roster:
             del self._links[link.key]
             self._hub.submit(EndSessions(sessions=(link.key,)))
 
-    def follow(self, events: Sequence[Event]) -> None:
+    def handle_events(self, events: Sequence[Event]) -> None:
         """Close the connections whose name was released or reclaimed, and wake those with new messages."""
         for event in events:
             if isinstance(event, NameReclaimed):
@@ -79,9 +79,9 @@ class Roster:
         )
         for links in concerned:
             for link in links:
-                link.stirred.set()
+                link.woken.set()
 
-    def tend(self) -> None:
+    def reconcile(self) -> None:
         """Extend the leases of connected sessions, and reconcile the connections with the state. Call it regularly."""
         state, now = self._hub.state, self._hub.now()
         held = (claim for agent in state.names.live for claim in state.owned(agent, now))

@@ -8,13 +8,13 @@ import socket
 
 import psutil
 
-from synapse_hub.hub_config import ANYWHERE, Place
+from synapse_hub.hub_config import ANYWHERE, ListenAddress
 
 # These interfaces lead only to this machine's containers and virtual machines.
 _BRIDGES = ("docker", "br-", "virbr", "veth", "podman", "cni", "lxcbr", "lxdbr", "vmnet", "vboxnet", "bridge")
 
 
-def urls_of(place: Place) -> list[str]:
+def urls_of(place: ListenAddress) -> list[str]:
     """List the URLs of a listener at ``place``, the most likely first. Without a network that is the loopback address.
 
     The host name is not used, since often only the machine itself can resolve it.
@@ -24,10 +24,10 @@ def urls_of(place: Place) -> list[str]:
     hosts = _own_addresses(socket.AF_INET)
     if ":" in place.host:  # such a socket accepts both families
         hosts += _own_addresses(socket.AF_INET6)
-    return [f"https://{Place(host, place.port)}" for host in hosts or ["127.0.0.1"]]
+    return [f"https://{ListenAddress(host, place.port)}" for host in hosts or ["127.0.0.1"]]
 
 
-def url_of(place: Place | None) -> str:
+def url_of(place: ListenAddress | None) -> str:
     """The first of `urls_of`, or '' for a hub that does not listen yet."""
     if place is None or not place.port:
         return ""

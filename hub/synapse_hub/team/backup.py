@@ -43,7 +43,7 @@ def export(directory: str, target: str, *, with_key: bool) -> dict[str, Any]:
 
 
 def restore(directory: str, source: str, journal: str, last_seq: LastSeq) -> dict[str, Any]:
-    """Import ``source`` as `export_and_repair.restart` does, and the key and settings if it has them.
+    """Import ``source`` as `export_and_repair.import_journal` does, and the key and settings if it has them.
 
     ``journal``: a database's URL or ``file``, in place of the backup's setting; '' keeps that. The caller holds the
     hub's lock. An interrupted restore can be repeated.
@@ -58,7 +58,7 @@ def restore(directory: str, source: str, journal: str, last_seq: LastSeq) -> dic
     else:
         saved = _settings_for_plain_import(directory, source, journal, last_seq)
 
-    done = export_and_repair.restart(directory, source)
+    done = export_and_repair.import_journal(directory, source)
     for name in _FILES:
         if name in saved:
             with suppress(FileNotFoundError):

@@ -175,7 +175,7 @@ class OwnerClaims:
     # ---- commands that are sent to the owner ----
 
     def begin(self, task: TaskKey, key: str, now: Moment, patience_s: float, waiter: str = "") -> bool:
-        """Record that a command is in flight, for up to ``patience_s``. Its task covers nothing until `settle`.
+        """Record that a command is in flight, for up to ``patience_s``. Its task covers nothing until `finish`.
 
         ``waiter``: the agent of a claim that waits. That cannot change another holder's lease, which still counts.
         False where the same command was sent before and may still arrive.
@@ -185,7 +185,7 @@ class OwnerClaims:
         keys[key] = _Unanswered(now.after(patience_s + IN_FLIGHT_SECONDS), waiter)
         return first
 
-    def settle(self, task: TaskKey, key: str) -> None:
+    def finish(self, task: TaskKey, key: str) -> None:
         """Record that a command is no longer in flight: it was answered, never sent, or can no longer arrive."""
         keys = self._open.get(task, {})
         keys.pop(key, None)
@@ -238,7 +238,7 @@ class OwnerClaims:
                     self._index.drop(task)
         for task, keys in list(self._open.items()):
             for key in [key for key, command in keys.items() if at.since(command.until) >= 0]:
-                self.settle(task, key)
+                self.finish(task, key)
         return [claim for claim in self._index.own.values() if claim.revoked]
 
     def note_dismissal(self) -> None:
@@ -305,9 +305,9 @@ class OwnerClaims:
     def covers(self, agent: str, namespace: str, worktree: str, path: str, now: Moment) -> bool:
         """May ``agent`` change ``path`` without another question to the owner?"""
         found = self._index.covering(namespace, worktree, path)
-        return any(one.claim and one.claim.owner == agent and self.counts(one.key, now) for one in found)
+        return any(one.claim and one.claim.owner == agent and self.is_trusted(one.key, now) for one in found)
 
-    def counts(self, task: TaskKey, now: Moment) -> bool:
+    def is_trusted(self, task: TaskKey, now: Moment) -> bool:
         """Can the cached lease of this hub's agent on ``task`` be trusted without asking the owner?"""
         cached, claim = self._index.by_task.get(task), self._index.own.get(task)
         if cached is None or claim is None or claim.revoked:

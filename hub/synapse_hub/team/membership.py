@@ -184,7 +184,7 @@ class Membership:
                 del entries[name]
         return msgspec.structs.replace(file, namespaces=entries)
 
-    def hear_owners(self) -> bool:
+    def sync_with_standbys(self) -> bool:
         """Synchronise with the hubs that share the journal. Returns whether hub.toml has changed."""
         if not self.owners:
             return False
@@ -201,7 +201,7 @@ class Membership:
         while self.owners:
             await asyncio.sleep(_STANDBY_POLL_S)
             if not self._hub.behind:
-                with suppress(StoreError):  # `hear_owners` logs it
+                with suppress(StoreError):  # `sync_with_standbys` logs it
                     await asyncio.to_thread(self.owners.refresh)
             if told != self.urls:
                 told = self.urls
@@ -212,7 +212,7 @@ class Membership:
 
         This runs in the writer's thread, so `load` is later.
         """
-        if self.hear_owners():
+        if self.sync_with_standbys():
             self.file, self._unread = hub_config.read(self._directory), True
 
     def check_file(self) -> None:
@@ -294,7 +294,7 @@ class Membership:
             except (hub_config.HubFileBroken, OSError, StoreError, ValueError) as error:
                 log.warning("cannot write edits = %r for %s to hub.toml: %s", edits, namespace, error)
 
-    def hear_version(self, name: str, version: str) -> None:
+    def note_version(self, name: str, version: str) -> None:
         """Record the release that the peer ``name`` runs."""
         self.versions[name] = version if _VERSION_FORM.fullmatch(version) else ""
 
@@ -383,7 +383,7 @@ class Membership:
         """Make the header that tells a peer which namespaces this hub owns."""
         return {"synapse-owns": ",".join(quote(name, safe="") for name in self.owned())}
 
-    def news_of(self, peer: str, owns: Collection[str]) -> list[RecordEvent]:
+    def ownership_events(self, peer: str, owns: Collection[str]) -> list[RecordEvent]:
         """Make the events that begin or end a contest when ``peer`` says what it ``owns``. Spec: INV-CR-4"""
         heard = [
             (OwnershipContested if name in owns else OwnershipSettled)(at=0.0, namespace=name, by=peer)

@@ -66,7 +66,7 @@ class RollbackCheck:
         """The last stamp of the peer's journal, '' if none is known."""
         return self._heard.get(peer, "")
 
-    def hear(self, peer: str, text: str) -> None:
+    def note_stamp(self, peer: str, text: str) -> None:
         """Remember a peer's stamp, unless a later one has overtaken it."""
         new, known = parse(text), parse(self.heard_of(peer))
         if new is not None and (known is None or known.life != new.life or known.seq < new.seq):

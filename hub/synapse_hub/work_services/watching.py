@@ -31,7 +31,7 @@ async def keep_watching(services: Services, histories: Histories, conflicts: Con
     """Have every worktree watched that has the guard and somebody at work in it, until cancelled."""
     known = set[str]()
     looked_at = 0.0
-    async for has_news in services.changes.follow(_IDLE_S):
+    async for has_news in services.changes.subscribe(_IDLE_S):
         if not has_news and time.monotonic() < looked_at + _ASLEEP_S and histories.are_asleep():
             continue
         looked_at = time.monotonic()
@@ -40,12 +40,12 @@ async def keep_watching(services: Services, histories: Histories, conflicts: Con
         used = [entry for entry in guarded if in_use(services, entry)]
         roots = {entry.worktree: os.fsdecode(to_bytes(from_wire(entry.root))) for entry in used}
         for worktree in known - roots.keys():
-            services.checkouts.say(worktree, WatchState("off"))
+            services.checkouts.set_watch_state(worktree, WatchState("off"))
         known = set(roots)
         histories.keep(roots)
         for worktree, root in roots.items():
             state = _state(histories.watching(root), histories.failures.get(root, ""), services.hub.now())
-            services.checkouts.say(worktree, state)
+            services.checkouts.set_watch_state(worktree, state)
         # A team hears of unmerged work also after its writer has gone.
         in_teams = [entry for entry in guarded if services.team.edits(entry.namespace) and not is_scratch(entry)]
         conflicts.keep({entry.repository for entry in (*used, *in_teams)} - {""})

@@ -17,7 +17,7 @@ def test_two_machines_show_a_claim_a_refusal_and_a_warning_and_leave_nothing(box
     hubs, play = set(), stage.play
 
     def note_hubs_and_play(story, **options):
-        hubs.update(hub_client.serving(scene.actor.machine.env) for scene in story.scenes)
+        hubs.update(hub_client.listening_pid(scene.actor.machine.env) for scene in story.scenes)
         return play(story, **options)
 
     monkeypatch.setattr(stage, "play", note_hubs_and_play)

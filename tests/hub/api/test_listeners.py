@@ -19,13 +19,13 @@ from websockets.sync.client import connect
 from synapse_git.base.constants import MAX_FRAME_BYTES
 from synapse_git.client import hub_client
 from synapse_hub import hub_config
-from synapse_hub.hub_config import HubFile, Peer, Place
+from synapse_hub.hub_config import HubFile, ListenAddress, Peer
 from synapse_hub.team.identity import Identity
 from synapse_hub.team.signatures import SignedRequest, Signer
 from tests.support.box import Box
 
 PEER = Ed25519PrivateKey.generate()
-FREE = Place("127.0.0.1", 0)
+FREE = ListenAddress("127.0.0.1", 0)
 
 
 def configure(box: Box, file: HubFile) -> HubFile:
@@ -255,7 +255,7 @@ def test_metrics_tell_what_the_hub_holds_and_did(box: Box) -> None:
 def test_the_file_reads_back_as_written(tmp_path: Path) -> None:
     """And a file with comments that is overwritten is kept beside it."""
     file = HubFile(
-        "a", FREE, Place("::1", 7), {"b": Peer("k", "https://h:1", "c")},
+        "a", FREE, ListenAddress("::1", 7), {"b": Peer("k", "https://h:1", "c")},
         {"acme/api": hub_config.Namespace("a", ("git@x:y",), "worktree", ("b",))},
     )  # fmt: skip
     hub_config.write(str(tmp_path), file)

@@ -33,7 +33,7 @@ def test_memory_is_bounded():
 
 def test_a_worktree_that_is_not_watched_any_more_keeps_only_the_reason():
     memory = CheckoutMemory()
-    memory.compare(["wt:1"], {("", "wt:1"): ["a"]}, NOW)
-    memory.say("wt:1", WatchState("off", "its directory is gone"))
+    memory.set_conflicts(["wt:1"], {("", "wt:1"): ["a"]}, NOW)
+    memory.set_watch_state("wt:1", WatchState("off", "its directory is gone"))
     assert memory.watched("wt:1").reason == "its directory is gone" and memory.watched("wt:2").state == "off"
     assert memory.conflicts("wt:1") == []

@@ -12,10 +12,10 @@ class _NoJournal:
     def heard_of(self, peer):
         return ""
 
-    def hear(self, peer, stamp):
+    def note_stamp(self, peer, stamp):
         pass
 
-    check = hear
+    check = note_stamp
 
 
 def client_of(state, owner, name=""):

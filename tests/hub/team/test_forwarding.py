@@ -314,7 +314,7 @@ def test_inv_cr_4_of_two_owners_the_one_that_leaves_gives_way(team: Pair) -> Non
     async def play() -> None:
         await asyncio.to_thread(team.b.knows, claimed)
         await team.b.hears(team.a)
-        for assertion in team.a.team.news_of("b", team.b.team.owned()):
+        for assertion in team.a.team.ownership_events("b", team.b.team.owned()):
             await team.a.services.transact(assertion)
         for side in (team.a, team.b):
             assert (await side.claim("t", "src"))["reason"] == "CONTESTED"

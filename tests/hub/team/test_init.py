@@ -12,7 +12,7 @@ import pytest
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceFreed
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.hub_config import HubFile, Namespace, Place
+from synapse_hub.hub_config import HubFile, ListenAddress, Namespace
 from tests.hub.team.two_hubs import NAMESPACE, Pair, pair
 
 WEB, URL = "acme/web", "https://host/acme/web"
@@ -25,8 +25,8 @@ class Beginner:
         self.a, self.b = team.a, team.b
         self.a.open_for_peers = self.listens
 
-    async def listens(self) -> Place:
-        return Place("127.0.0.1", 1)
+    async def listens(self) -> ListenAddress:
+        return ListenAddress("127.0.0.1", 1)
 
     async def init(self, **more: Any) -> dict[str, Any]:
         document: dict[str, Any] = (
@@ -87,7 +87,7 @@ def test_a_hub_is_renamed_as_long_as_nobody_knows_it_and_by_a_name_only(beginner
 def test_where_nobody_can_listen_no_team_has_begun(beginner: Beginner) -> None:
     """The next try may name another place."""
 
-    async def fails() -> Place:
+    async def fails() -> ListenAddress:
         raise Rejected("INVALID_REQUEST", "peers cannot be listened for: the port is taken")
 
     async def turn() -> None:

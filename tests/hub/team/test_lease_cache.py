@@ -117,9 +117,9 @@ def test_a_command_in_flight_covers_nothing_until_it_has_its_answer(member: Memb
     now = Moment(NOW, NOW)
     assert member.claims.begin(KEY, "first", now, PATIENCE_S) and member.claims.begin(KEY, "second", now, PATIENCE_S)
     assert not member.claims.begin(KEY, "first", now, PATIENCE_S)
-    member.claims.settle(KEY, "first")
+    member.claims.finish(KEY, "first")
     assert not member.covers()
-    member.claims.settle(KEY, "second")
+    member.claims.finish(KEY, "second")
     assert member.covers()
 
 

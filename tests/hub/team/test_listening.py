@@ -14,7 +14,7 @@ from synapse_hub import hub_config
 from synapse_hub.api.app import make_app
 from synapse_hub.api.listeners import Listening
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.hub_config import HubFile, Place
+from synapse_hub.hub_config import HubFile, ListenAddress
 from synapse_hub.service.services import Services
 from synapse_hub.team.membership import Membership
 from tests.hub.services import FakeClock, Rig, running
@@ -22,7 +22,7 @@ from tests.hub.services import FakeClock, Rig, running
 
 def desk_of(rig: Rig, directory: Path, port: int) -> Services:
     """Of a hub that is to listen at ``port``."""
-    hub_config.write(str(directory), HubFile(id="a", listen=Place("127.0.0.1", port)))
+    hub_config.write(str(directory), HubFile(id="a", listen=ListenAddress("127.0.0.1", port)))
     team = Membership(rig.hub, str(directory))
     team.load()
     return Services(rig.hub, team=team)

@@ -63,7 +63,7 @@ def test_inv_mh_1_what_was_put_back_grants_nothing_until_it_begins_anew(tmp_path
             with started(earlier, team) as owner:
                 _refused(await team.b.claim("more", "lib"))
                 _refused(await owner.claim("mine", "src", agent="ana"))
-            assert export_and_repair.restart(str(earlier), "")["incarnation"] == 2
+            assert export_and_repair.import_journal(str(earlier), "")["incarnation"] == 2
             with started(earlier, team) as owner:
                 assert (await owner.claim("mine", "src", agent="ana"))["epoch"] > 2 + 10**6
                 assert (await team.b.claim("more", "lib"))["epoch"] > 2 + 10**6

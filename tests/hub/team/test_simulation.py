@@ -129,7 +129,7 @@ class TrustsOneClock(World):
     """The wall clock ends nothing."""
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
-        return edge.claims.counts(task, Moment(edge.lease(self.true), 0.0))
+        return edge.claims.is_trusted(task, Moment(edge.lease(self.true), 0.0))
 
 
 class KeepsLeasesForever(World):

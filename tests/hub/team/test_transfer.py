@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from synapse_git.base import hub_process
 from synapse_git.base.constants import REVOCATION_SECONDS
 from synapse_hub import hub_config
-from synapse_hub.hub_config import Place
+from synapse_hub.hub_config import ListenAddress
 from tests.hub.services import running
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, found, join, origin
 from tests.hub.team.two_hubs import Side, Way, pair
@@ -80,9 +80,9 @@ def connect(a, b):
     there, back = Way(b.door), Way(a.door)
     for side, other, way in ((a, b, there), (b, a, back)):
         peers = {other.name: other.peer(f"https://{other.name}:1")}
-        side.knows(replace(side.team.settings, listen=Place("127.0.0.1", 1), peers=peers))
+        side.knows(replace(side.team.settings, listen=ListenAddress("127.0.0.1", 1), peers=peers))
         side.team.road = lambda *_, side=side, other=other, way=way: side.client_of(other, way)
-        side.services.peer_feeds.keep_up = lambda: None  # the test reads the feeds
+        side.services.peer_feeds.update_followers = lambda: None  # the test reads the feeds
     return there, back
 
 

@@ -244,7 +244,7 @@ class World:
     # ---- rules that a broken variant replaces ----
 
     def valid(self, edge: Edge, task: TaskKey) -> bool:
-        return edge.claims.counts(task, edge.moment(self.true))
+        return edge.claims.is_trusted(task, edge.moment(self.true))
 
     def begin(self, edge: Edge, task: str, key: str) -> bool:
         return edge.claims.begin((NAMESPACE, task), key, edge.moment(self.true), OWNER_DEADLINE_SECONDS)
@@ -363,7 +363,7 @@ class World:
             held = self.told(edge, claim_of(outcome.answer))
         if isinstance(outcome, Decided) or outcome.reason == "NOT_HELD":
             edge.claims.answer((NAMESPACE, task), held, seq, OwnerClock(sent, now))
-        edge.claims.settle((NAMESPACE, task), key)
+        edge.claims.finish((NAMESPACE, task), key)
 
     def told(self, edge: Edge, claim: Claim) -> Claim:
         return msgspec.structs.replace(claim, owner=claim.owner.removeprefix(edge.name + "/"))

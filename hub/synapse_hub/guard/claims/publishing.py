@@ -16,7 +16,7 @@ from synapse_git.repo import running_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
-from synapse_hub.core.foreign_edits import Seen
+from synapse_hub.core.foreign_edits import SeenChange
 from synapse_hub.guard.claims.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LossReports
@@ -83,14 +83,14 @@ class Publisher:
             self._on_changes(here, changes)
         return True
 
-    def _seen(self, here: Checkout, change: Change) -> Seen:
+    def _seen(self, here: Checkout, change: Change) -> SeenChange:
         """Where the person works under their claim with an agent, the edits of both count as the holder's."""
         entry, path, persons = change.entry, here.spell(change.path), self._lines.persons
         writers = entry.writer.agents
         agents = writers or self._lines.sessions.in_checkout(here.outer.root)
         if any(persons.admits(agent, here, path) for agent in agents):
             writers = (persons.name,)
-        return Seen(path, change.at, writers, restored=entry.clean and bool(entry.after.mode))
+        return SeenChange(path, change.at, writers, restored=entry.clean and bool(entry.after.mode))
 
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: Change) -> bool:
         """Has an agent written with a yes or beside the holder's lines, or only formatted what edits have claimed?"""
@@ -104,7 +104,7 @@ class Publisher:
             return True
         if any(self._lines.lent_for_edit(agent, here, [here.spell(change.path)]) for agent in agents):
             return True
-        if all(self._lines.giving_way(agent, here, recorder, [change.path]) for agent in agents):
+        if all(self._lines.exempt_paths(agent, here, recorder, [change.path]) for agent in agents):
             return True
         return all(self._lines.is_by_an_edit_here(claim, here) for claim in claims) and _is_layout(recorder, change)
 

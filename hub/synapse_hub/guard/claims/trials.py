@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
-from synapse_hub.core.name_ownership import impostor
+from synapse_hub.core.name_ownership import name_owned_refusal
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.claims.problems import Problem
 from synapse_hub.guard.transport.event_loop import EventLoop
@@ -22,7 +22,7 @@ def is_shared(namespace: str) -> bool:
 
 def is_impostor(services: Services, agent: str, session: str) -> bool:
     """Is the name ``agent`` reserved for another session than this one?"""
-    return impostor(services.hub.state, agent, session, services.hub.now()) is not None
+    return name_owned_refusal(services.hub.state, agent, session, services.hub.now()) is not None
 
 
 def wait_for_news(services: Services, loop: EventLoop, namespace: str) -> None:

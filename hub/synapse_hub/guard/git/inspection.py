@@ -14,7 +14,7 @@ from synapse_hub.guard.transport.hook_call import HookCall
 
 
 class Staged(NamedTuple):
-    """More about a change that is a commit. ``index_file``, ``root``, ``giving_way``: as in `ChangeContext`.
+    """More about a change that is a commit. ``index_file``, ``root``, ``exempt_paths``: as in `ChangeContext`.
 
     ``work``: whose work is in it, if an agent with tool hooks commits.
     ``options``: those of a foreseen commit; None if Git runs already.
@@ -25,7 +25,7 @@ class Staged(NamedTuple):
     index_file: str = ""
     root: str = ""
     work: Commit = Commit(())
-    giving_way: Collection[str] = ()
+    exempt_paths: Collection[str] = ()
     options: CommitOptions | None = None
     reverted: Reverted | None = None
     kept_out: Sequence[str] = ()

@@ -42,19 +42,19 @@ class StagedLines:
         judged as that work, so that an approval can lift it.
         """
         scene, here, claims = self._scene, self._change.here, self._guard.claims
-        giving_way = self._shared_with_holders()
+        exempt_paths = self._shared_with_holders()
         if not claims.anybody_else(scene.author, here):
-            return self._work, giving_way
+            return self._work, exempt_paths
         files = {file.path: file for file in self._work.files}
         for path in self._change.changed.paths:
-            if here.spell(path) in giving_way:
+            if here.spell(path) in exempt_paths:
                 continue
             holders = frozenset(map(scene.holder, claims.holders_by_edits(scene.agent, here, path)))
             if holders and rights.of(max(holders).relation, Verb.COMMIT_BY_NAME) is not Verdict.FINAL:
-                giving_way.add(here.spell(path))
+                exempt_paths.add(here.spell(path))
                 file = files.get(path, StagedFile(path, frozenset()))
                 files[path] = file._replace(owners=file.owners | holders)
-        return replace(self._work, files=tuple(files.values())), giving_way
+        return replace(self._work, files=tuple(files.values())), exempt_paths
 
     def _shared_with_holders(self) -> set[str]:
         """Return the held files in which the author or its partners have lines to commit, as claims spell them."""
@@ -65,12 +65,12 @@ class StagedLines:
             state = recorder.store.file(recorder.id, path)
             if state and any(any(map(writer.may_be, members)) for writer in state.ownership.owners):
                 own.append(path)
-        giving_way = claims.lines.giving_way(scene.agent, here, recorder, own, is_commit=True)
+        exempt_paths = claims.lines.exempt_paths(scene.agent, here, recorder, own, is_commit=True)
         for path in own if scene.partners else ():
             owners = [claim.owner for claim in claims.lines.claims_on(here, path)]
             if owners and all(any(agent_names.related(owner, member) for member in members) for owner in owners):
-                giving_way.add(here.spell(path))
-        return giving_way
+                exempt_paths.add(here.spell(path))
+        return exempt_paths
 
     def expect_commit(self) -> None:
         """Note whose work the commit has, for when it appears in the log."""

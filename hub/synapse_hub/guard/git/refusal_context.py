@@ -35,7 +35,7 @@ def describe(hook: HookCall, change: ProposedChange, staged: Staged, problem: Pr
         by_hook=running_commit.staged_by_hook(hook, paths),
         here=here,
         by_agent=not change.author.person,
-        giving_way=staged.giving_way,
+        exempt_paths=staged.exempt_paths,
         new=set(git.output(here.root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")),
         unstaged=set(git.output(here.root, "ls-files", "-z", "--modified").split("\0")),
         conflicted=changed_paths.conflicted(here.root) if staged.work.files else (),

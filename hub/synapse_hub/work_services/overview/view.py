@@ -140,7 +140,7 @@ class Overview:
     async def stream(self) -> AsyncIterator[bytes]:
         """The `snapshot`, again whenever it has changed, as Server-Sent Events."""
         last, silent_since = b"", 0.0
-        async for _ in self._changes.follow(_LOOK_S):
+        async for _ in self._changes.subscribe(_LOOK_S):
             while (left := self._pause_until - time.monotonic()) > 0:  # a loop wakes a little early
                 await asyncio.sleep(left)
             found = await self._shared()
@@ -199,7 +199,7 @@ class Overview:
                 if details.branch and details.branch.is_unused and not details.work:
                     continue  # a view must not keep dormant worktrees awake
                 if details.matters or self._details.locations[worktree].root in conflicting:
-                    self._checkouts.view(worktree, time.time())
+                    self._checkouts.note_viewed(worktree, time.time())
 
     def _timed_read(self, entries: list[WorktreeRegistered], at_once: bool) -> tuple[Details, float]:
         """In processor time, so that waiting for a slow checkout does not lengthen the pause for all."""

@@ -48,12 +48,12 @@ def share_journal(context: Context, *words: str) -> None:
     if other_hosts.team_status(context).database:
         return
     for tries_left in reversed(range(_TRIES)):
-        if pid := hub_client.serving(context.env):
+        if pid := hub_client.listening_pid(context.env):
             hub_process.end(pid, signal.SIGTERM)
         try:
             run_journal(context, *words)
         except CheckoutError:
-            if not tries_left or not hub_client.serving(context.env):
+            if not tries_left or not hub_client.listening_pid(context.env):
                 raise
         else:
             return

@@ -335,7 +335,7 @@ def _held(conflicts: Sequence[Mapping[str, Any]], change: ChangeContext) -> dict
     return {
         name: None
         for name, path in zip(change.listed, change.spelled, strict=True)
-        if path not in change.giving_way
+        if path not in change.exempt_paths
         if own.touch(path) or shared.touch(repo_paths.fold(path, case=True, compose=True))
     }
 
