@@ -10,7 +10,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.files import read
 from synapse_hub.guard.calls.intent import edit_preview
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.calls.intent.edit_preview import Replace
+from synapse_hub.guard.calls.intent.patch_hunks import PatchHunk
 
 # Patch tools overlook blanks, and take typographic quotes, dashes and dots for plain ones.
 _OVERLOOKED = re.compile(rb"[ \t\r\f\v'\".\x80-\xff-]+")
@@ -21,7 +21,7 @@ def is_missing(intent: Intent, arguments: object) -> bool:
     return bool(misfits(intent, arguments))
 
 
-def misfits(intent: Intent, arguments: object) -> dict[str, list[Replace]]:
+def misfits(intent: Intent, arguments: object) -> dict[str, list[PatchHunk]]:
     """By absolute path, the hunks that cannot apply. Empty unless the call is only a patch."""
     if not intent.is_edit:
         return {}
@@ -35,7 +35,7 @@ def misfits(intent: Intent, arguments: object) -> dict[str, list[Replace]]:
     return found
 
 
-def missing_in(content: bytes, hunks: Sequence[Replace]) -> list[Replace]:
+def missing_in(content: bytes, hunks: Sequence[PatchHunk]) -> list[PatchHunk]:
     """List the hunks that quote lines which ``content`` lacks."""
     text = _loose_lines(content)
     return [hunk for hunk in hunks if _loose_lines(hunk.old.encode(errors="replace")) not in text]
@@ -45,7 +45,7 @@ def _resolved(path: str, intent: Intent) -> str:
     return os.path.normpath(os.path.join(intent.edit_directory, os.path.expanduser(path)))
 
 
-def _missing_in_file(path: str, hunks: Sequence[Replace]) -> list[Replace]:
+def _missing_in_file(path: str, hunks: Sequence[PatchHunk]) -> list[PatchHunk]:
     try:
         content = read(path, HISTORY_MAX_FILE_BYTES)
     except FileNotFoundError:

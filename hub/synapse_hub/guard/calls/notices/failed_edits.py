@@ -18,7 +18,7 @@ from synapse_git.history.storage.store import Stored
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import patch_context, script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent, input_digest
-from synapse_hub.guard.calls.intent.edit_preview import Replace
+from synapse_hub.guard.calls.intent.patch_hunks import PatchHunk
 from synapse_hub.guard.calls.notices import excerpts
 from synapse_hub.guard.calls.notices.others_edits import OthersEdits
 from synapse_hub.guard.denial import Denied, Explanation
@@ -84,7 +84,7 @@ def check_patch(guard: Guard, run: HookRun, intent: Intent) -> None:
     raise Denied(Explanation(reason, (way,), tuple(_describe(files, run.agent, quoted))))
 
 
-def _meets_agents_edit(file: OthersEdits, hunks: Sequence[Replace]) -> bool:
+def _meets_agents_edit(file: OthersEdits, hunks: Sequence[PatchHunk]) -> bool:
     """Did a hunk fit before another agent's edit, or does it replace a line of that edit?"""
     if not any(stored.entry.writer.agents for stored in file.changes):
         return False
@@ -93,7 +93,7 @@ def _meets_agents_edit(file: OthersEdits, hunks: Sequence[Replace]) -> bool:
             return True
     replaced: set[bytes] = set()
     for hunk in hunks:
-        old, new = (line_matching.split(text.encode(errors="replace")) for text in hunk)
+        old, new = (line_matching.split(text.encode(errors="replace")) for text in (hunk.old, hunk.new))
         replaced |= set(old) - set(new)
     return not replaced.isdisjoint(file.changed_lines())
 
