@@ -12,6 +12,8 @@ from synapse_git.base import package_managers
         ("web/apps/shop/package.json", "web/pnpm-lock.yaml", True),
         ("website/package.json", "web/pnpm-lock.yaml", False),
         ("pyproject.toml", "yarn.lock", False),
+        ("pnpm-workspace.yaml", "pnpm-lock.yaml", True),
+        ("deno.jsonc", "deno.lock", True),
         ("App.csproj", "packages.lock.json", True),
     ],
 )

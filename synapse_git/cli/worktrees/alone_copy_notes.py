@@ -36,7 +36,7 @@ def on_failure(copy: PrivateCopy, call: CommandLine, directory: str) -> Iterator
     if left_out := copy.left_out():
         yield ignored_files.left_out_note(left_out)
     if locks := _not_installed_by(call, copy.uninstalled_locks(), directory, copy):
-        install = _install_command(copy, locks, os.getcwd())
+        install = _install_command(copy, locks, os.getcwd(), is_shared=True)
         yield f"{output.listed(locks)} has changed since the last install. Run this in the checkout: {install}"
 
 
@@ -67,10 +67,10 @@ def _not_installed_by(call: CommandLine, locks: Iterable[str], directory: str, c
     return [lock for lock in locks if _install_command(copy, [lock], directory) not in _shell_line(call.paths)]
 
 
-def _install_command(copy: PrivateCopy, locks: Sequence[str], directory: str) -> str:
+def _install_command(copy: PrivateCopy, locks: Sequence[str], directory: str, *, is_shared: bool = False) -> str:
     directory = os.path.realpath(directory)
     relative = [os.path.relpath(f"{copy.original}/{lock}", directory) for lock in locks]
-    return " && ".join(lock_files.install_command(directory, lock) for lock in relative)
+    return " && ".join(lock_files.install_command(directory, lock, is_shared=is_shared) for lock in relative)
 
 
 def _preceded_by(step: str, call: CommandLine) -> CommandLine:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import glob
 import os
 from collections.abc import Collection, Iterator
+from fnmatch import fnmatchcase
 
 from synapse_git.base import files, package_managers, repo_paths, texts
 from synapse_git.isolation.environment.ignored_files import Environment
@@ -13,21 +14,31 @@ from synapse_git.isolation.environment.ignored_files import Environment
 _INSTALLED = ("*", ".bin", ".package-lock.json", ".modules.yaml", ".yarn-*", "lib/*/site-packages")
 # Some installers write the lock file last.
 _SAME_INSTALL_S = 0.5
+# A lock file there is the input of a test, or belongs to a copy of another project.
+_NEVER_INSTALLED = ("*fixture*/*", "*/test*data/*", "*/vendor/*", "*/node_modules/*")
 
 
-def is_lock_file(path: str) -> bool:
-    """Has the file an `install_command`?"""
-    return package_managers.installing_from(path) is not None
+def needs_install(path: str) -> bool:
+    """Has the file an `install_command`, and is it no test's fixture?"""
+    if package_managers.installing_from(path) is None:
+        return False
+    return not any(fnmatchcase(f"/{path.lower()}", pattern) for pattern in _NEVER_INSTALLED)
 
 
-def install_command(root: str, lock: str) -> str:
-    """The command that installs from ``lock``, to be typed in the checkout's top directory ``root``."""
+def install_command(root: str, lock: str, *, is_shared: bool = False) -> str:
+    """The command that installs from ``lock``, to be typed in the checkout's top directory ``root``.
+
+    ``is_shared``: other agents may be using the installed packages.
+    """
     project, name = os.path.split(lock)
     manager = package_managers.installing_from(lock)
     if manager is None:
         raise KeyError(lock)
     command = manager.install.format(file=name)
-    if os.path.isdir(os.path.join(root, project, "vendor")):
+    if is_shared:
+        command = manager.shared_install or command
+    # Go would empty a `vendor` directory that another tool has filled.
+    if os.path.isfile(os.path.join(root, project, "vendor/modules.txt")):
         command = manager.vendored_install or command
     return f"(cd {texts.shell(f'./{project}')} && {command})" if project else command
 
@@ -55,11 +66,11 @@ def notes(
 
 def note_after_pull(root: str, changed: Collection[str]) -> str:
     """Say what to install after new commits have changed these files; '' if none is a lock file."""
-    locks = [path for path in sorted(changed) if is_lock_file(path) and os.path.exists(f"{root}/{path}")]
+    locks = [path for path in sorted(changed) if needs_install(path) and os.path.exists(f"{root}/{path}")]
     if not locks:
         return ""
     names = texts.few([*map(repo_paths.show, locks)])
-    install = " && ".join(install_command(root, lock) for lock in locks)
+    install = " && ".join(install_command(root, lock, is_shared=True) for lock in locks)
     return f"the new commits change {names}. To install that, run in the checkout's top directory: {install}"
 
 

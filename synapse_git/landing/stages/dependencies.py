@@ -49,4 +49,4 @@ def _not_installed(invocation: Invocation, branch: Branch) -> set[str]:
 
 def _changed_locks(invocation: Invocation, old: str, new: str) -> set[str]:
     changed = branches.changes(invocation.checkout, "--diff-filter=AM", old, new)
-    return set(filter(lock_files.is_lock_file, changed))
+    return set(filter(lock_files.needs_install, changed))
