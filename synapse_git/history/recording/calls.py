@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import files, processes
 from synapse_git.base.bounded import trim
-from synapse_git.history.attribution import command_spans, file_writers, hook_windows
+from synapse_git.history.attribution import command_spans, file_writers, hook_windows, lock_writers
 from synapse_git.history.attribution.evidence import Finding
 from synapse_git.history.attribution.file_writers import Call, Changed, Job, Worktree
 from synapse_git.history.attribution.inquiry import Inquiry
@@ -92,7 +92,7 @@ class Calls:
         full = tree.full(reading.path)
         calls = [call for call in self.open() if not self._was_declined(call)]
         jobs = [running.job for running in self._jobs]
-        worktree = Worktree(root, files.written_at(f"{root}/.git") if os.path.isfile(f"{root}/.git") else 0.0)
+        worktree = _worktree_at(root)
         # An edit needs no scope: it writes only the files that it names.
         scopes = [call.scope for call in calls if call.reason != file_writers.EDIT]
         scopes += [job.call.scope for job in jobs]
@@ -128,11 +128,14 @@ class Calls:
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
         restores = pending_recoveries.is_announced(self._store, full, reading)
 
+        def cause_for(finding: Finding) -> Cause:
+            return lock_writers.credited(inquiry.cause(finding), changed, [*calls, *(job.call for job in jobs)])
+
         def concluded(finding: Finding) -> Cause:
             # After Git's part of a call, a later step that names the file has yet to write it.
             if not is_only_committed and not inquiry.may_be_a_reset_or_pop(finding):
                 self._writes.note(changed, finding)
-            cause = inquiry.cause(finding)
+            cause = cause_for(finding)
             if cause.writer.agents or restores:
                 return cause
             return hook_windows.cause_of(changed, list(self._hook_windows))
@@ -141,7 +144,7 @@ class Calls:
             return [Share(concluded(finding), texts) for finding, texts in inquiry.shares(old, new)]
 
         if inquiry.needs_text and not restores:
-            return inquiry.cause(inquiry.whole())._replace(divide=divide)
+            return cause_for(inquiry.whole())._replace(divide=divide)
         overwrites = restores and not pending_recoveries.reverses_a_loss(self._store, full)
         return concluded(inquiry.whole())._replace(restores=restores, overwrites=overwrites)
 
@@ -289,6 +292,11 @@ def _polled(one: _Running, now: float) -> _Running:
     if one.job.ended or one.is_alive():
         return one
     return one._replace(job=one.job._replace(ended=now))
+
+
+def _worktree_at(root: str) -> Worktree:
+    is_linked = os.path.isfile(f"{root}/.git")
+    return Worktree(root, files.written_at(f"{root}/.git") if is_linked else 0.0)
 
 
 def _key(call: Call) -> str:

@@ -2,6 +2,7 @@
 
 import os
 
+from synapse_git.history.attribution import lock_writers
 from synapse_git.history.attribution.evidence import Earlier
 from synapse_git.history.attribution.file_writers import Call, Changed, Worktree
 from synapse_git.history.attribution.inquiry import Inquiry
@@ -44,11 +45,13 @@ class OpenCalls:
         return changed._replace(**facts)
 
     def writers(self, path="app.py", old=OLD, new=NEW, **facts):
-        inquiry = Inquiry(self.changed(path, **facts), self._calls, [], lambda *_: Earlier.NOTHING)
-        if not inquiry.needs_text:
-            return [inquiry.cause(inquiry.whole()).writer]
-        shares = inquiry.shares(line_matching.split(old.encode()), line_matching.split(new.encode()))
-        return [inquiry.cause(finding).writer for finding, _ in shares]
+        changed = self.changed(path, **facts)
+        inquiry = Inquiry(changed, self._calls, [], lambda *_: Earlier.NOTHING)
+        findings = [inquiry.whole()]
+        if inquiry.needs_text:
+            shares = inquiry.shares(line_matching.split(old.encode()), line_matching.split(new.encode()))
+            findings = [finding for finding, _ in shares]
+        return [lock_writers.credited(inquiry.cause(finding), changed, self._calls).writer for finding in findings]
 
     def names(self, path="app.py", **facts):
         return [writer.name for writer in self.writers(path, **facts)]

@@ -5,7 +5,7 @@ import pytest
 from synapse_git.base import package_managers
 from synapse_git.history.attribution.file_writers import Job
 from synapse_git.history.attribution.tool_outputs import Manifest
-from synapse_git.history.lines.writers import Writer
+from synapse_git.history.lines.writers import PERSON, Writer
 from tests.history.attribution.open_calls import BEGAN, NOW, OpenCalls
 
 SNAPSHOT = "src/__snapshots__/cart.test.js.snap"
@@ -68,7 +68,53 @@ def test_any_tests_may_update_the_lock_file_of_their_agents_manifest(calls):
     calls.begin("make test")
     for path in filter(package_managers.is_lock_file, package_managers.PATTERNS):
         assert calls.names(path, manifests=manifest_of("claude-1")) == ["claude-1"]
-        assert calls.names(path, manifests=manifest_of("claude-2")) == ["you"]
+        writer = "claude-2" if package_managers.is_updated_by_runs(path) else "you"
+        assert calls.names(path, manifests=manifest_of("claude-2")) == [writer]
+
+
+@pytest.mark.parametrize(
+    ("command", "path"),
+    [
+        ("cargo test", "Cargo.lock"),
+        ("make build", "Cargo.lock"),
+        ("uv run python -c pass", "uv.lock"),
+        ("uv run python app.py", "uv.lock"),
+        ("pip install x && uv run pytest", "uv.lock"),
+        ("pnpm test", "pnpm-lock.yaml"),
+        ("deno test", "deno.lock"),
+    ],
+)
+def test_lock_lines_written_on_the_way_belong_to_the_only_writer_of_the_manifests(calls, command, path):
+    calls.begin(command)
+    yours = [Manifest("/other", BEGAN - 1, frozenset({PERSON}))]
+    assert calls.names(path, manifests=manifest_of("ana")) == ["ana"]
+    assert calls.names(path, manifests=yours) == ["you"]
+    assert calls.names(path, manifests=manifest_of("ana") + yours) == ["claude-1"]
+
+
+@pytest.mark.parametrize(
+    ("command", "path"),
+    [
+        ("uv lock --upgrade", "uv.lock"),
+        ("uv sync && uv run pytest", "uv.lock"),
+        ("cargo update && cargo test", "Cargo.lock"),
+        ("cp old Cargo.lock && cargo test", "Cargo.lock"),
+        ("deno install", "deno.lock"),
+        ("make update", "Cargo.lock"),
+    ],
+)
+def test_lock_lines_written_on_purpose_stay_with_the_caller(calls, command, path):
+    calls.begin(command)
+    assert calls.names(path, manifests=manifest_of("ana")) == ["claude-1"]
+
+
+@pytest.mark.parametrize("command", ["go mod vendor", "cd cmd && go mod vendor -v", "go -C cmd mod vendor"])
+def test_go_mod_vendor_writes_the_vendor_directory_and_no_other_source(calls, tmp_path, command):
+    (tmp_path / "go.mod").touch()
+    (tmp_path / "cmd").mkdir()
+    calls.begin(command)
+    assert calls.names("vendor/example.com/a/a.go") == calls.names("go.sum") == ["claude-1"]
+    assert calls.names("main.go") == calls.names("web/vendor/a.js") == ["you"]
 
 
 def test_the_persons_install_or_checkout_during_tests_is_theirs(calls):

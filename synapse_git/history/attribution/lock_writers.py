@@ -1,0 +1,45 @@
+"""Give the lock lines that a test or a build writes on the way to whoever changed the manifest. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from synapse_git.history.attribution import tool_outputs
+from synapse_git.history.attribution.file_writers import Call, Changed, expectation_of
+from synapse_git.history.attribution.tool_outputs import Expectation
+from synapse_git.history.attribution.writing_steps import Purpose, Reach
+from synapse_git.history.lines.writers import Cause
+
+
+def credited(cause: Cause, changed: Changed, calls: Iterable[Call]) -> Cause:
+    """Replace the writer of a lock file's change, if it only follows from one writer's change of the manifests.
+
+    ``calls``: the open ones, and those of background jobs.
+    """
+    writer = tool_outputs.only_writer(changed.manifests)
+    if writer is None or writer.agents == cause.writer.agents:
+        return cause
+    is_by_job = cause.writer.how == "background"
+    is_by_timing = cause.unnamed or is_by_job
+    if not is_by_timing or cause.from_git or changed.clean or changed.is_deleted:
+        return cause
+    suspected = [call for call in calls if call.agent in cause.writer.agents]
+    if not is_by_job:
+        suspected = [call for call in suspected if call.id == cause.call]
+    if any(_may_have_installed(call, changed) for call in suspected):
+        return cause
+    if not any(map(_tests_or_builds, suspected)):
+        return cause
+    return cause._replace(writer=writer)
+
+
+def _may_have_installed(call: Call, changed: Changed) -> bool:
+    # A script may add a package. Its change of the manifest may not be on record yet.
+    if any(manifest.changed_at > call.began for manifest in changed.manifests):
+        return True
+    return any(expectation_of(step, call, changed) is Expectation.INSTALLED for step in call.steps or ())
+
+
+def _tests_or_builds(call: Call) -> bool:
+    steps = call.steps or ()
+    return any(step.purpose is Purpose.RUNS and step.reach is not Reach.INSTALLED for step in steps)
