@@ -57,6 +57,17 @@ class EarlierVersions:
         """When one of ``writers`` last changed the file, in Unix seconds. 0 if that is not on record."""
         return max((time for writer in writers for time in self._write_times(writer)), default=0.0)
 
+    def content_at(self, time: float) -> bytes:
+        """Read the version that the file had at this Unix time. The present one if that is not on record."""
+        later = [entry for entry in self._entries if entry.at > time]
+        if not later:
+            return self._cut.whole.content
+        copy = later[-1].before
+        if copy is None or later[-1].is_from_head:
+            return self._cut.base.content
+        content = self._work.store.blobs.get(copy.blob) if copy.blob and not copy.outdated else None
+        return self._cut.whole.content if content is None else content
+
     def _finished_before(self, first: Writer, second: Writer) -> bool:
         first_times, second_times = self._write_times(first), self._write_times(second)
         return bool(first_times and second_times) and max(first_times) < min(second_times)

@@ -6,6 +6,7 @@ import posixpath
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TypeVar
 
 from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.changes.dividing import package_ties
@@ -17,6 +18,8 @@ from synapse_git.history.lines.line_owners import is_changed
 from synapse_git.history.lines.writers import Writers
 from synapse_git.languages.packages import declared, lock_entries
 from synapse_git.languages.packages.lock_entries import PROJECT, Entries
+
+_Key = TypeVar("_Key")
 
 
 def between_installs(cut: Cut, versions: EarlierVersions) -> list[Tie]:
@@ -43,7 +46,7 @@ def _shared_packages(base: Entries, result: Entries, whole: Entries) -> set[str]
     return shared - {PROJECT}
 
 
-def _differing(first: Mapping[str, object], second: Mapping[str, object]) -> set[str]:
+def _differing(first: Mapping[_Key, object], second: Mapping[_Key, object]) -> set[_Key]:
     return {name for name in first.keys() | second.keys() if first.get(name) != second.get(name)}
 
 
@@ -54,7 +57,7 @@ def _lines_only_in(entries: Entries, other: Entries) -> Iterator[str]:
 
 
 def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Tie]:
-    """Tie a declaration to another writer's install that has locked it, in both directions."""
+    """Tie a declaration and another writer's install of it to each other, and an install to earlier settings."""
     locks = [cut for cut in cuts if package_managers.is_lock_file(cut.path) and cut.paths.result]
     for manifest in cuts:
         covering = [lock for lock in locks if package_managers.is_manifest_of(manifest.path, lock.path)]
@@ -67,9 +70,20 @@ def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Tie]:
             continue
         kept, left_out = _differing(base, result), _differing(result, whole)
         if manifest.may_depend and lock.content != lock.whole.content:
-            yield from _not_locked(manifest, lock, kept - left_out)
+            yield from _not_locked(manifest, lock, (kept | _overridden(manifest, lock)) - left_out)
         if lock.may_depend and lock.content != lock.base.content:
             yield from _not_declared(work, manifest, lock, left_out - kept)
+            yield from _without_setting(work, manifest, lock, left_out)
+
+
+def _overridden(manifest: Cut, lock: Cut) -> set[str]:
+    """Find the locked packages that a change of a setting names, if that change stays."""
+    base, result = (declared.settings(manifest.path, one.content) for one in (manifest.base, manifest.result))
+    if base is None or result is None or base == result:
+        return set()
+    locked = lock_entries.read(lock.path, lock.whole.content) or {}
+    named = {key for keys in _differing(base, result) for key in keys}
+    return (named & locked.keys()) - {PROJECT}
 
 
 def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Tie]:
@@ -100,6 +114,34 @@ def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str])
             detail = f"it locks a change of {texts.said(package)} that {repo_paths.show(manifest.path)} would lack"
             yield Tie(lock.path, 0, "needs", installers, declarers, detail)
             return
+
+
+def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: set[str]) -> Iterator[Tie]:
+    """Find a setting that is left out, such as an override, while an install that stays has read it."""
+    installers, _ = _sides(lock)
+    if not installers or manifest.content == manifest.whole.content or not _is_in_workspace(manifest, lock):
+        return
+    installed_at = EarlierVersions(work, lock).last_write(installers)
+    contents = (manifest.content, EarlierVersions(work, manifest).content_at(installed_at), manifest.whole.content)
+    result, installed, whole = (declared.settings(manifest.path, content) for content in contents)
+    if result is None or installed is None or whole is None:
+        return
+    for keys in sorted(_differing(result, installed) & _differing(result, whole)):
+        # An install writes some settings of its own package, such as uv's sources. They go with its declaration.
+        if left_out_packages.isdisjoint(keys):
+            _, setters = package_ties.declarers(manifest, keys[-1])
+            setting = texts.said(".".join(keys))
+            detail = f"it may lock a change of {setting} that {repo_paths.show(manifest.path)} would lack"
+            yield Tie(lock.path, 0, "needs", installers, setters or _sides(manifest)[1], detail)
+            return
+
+
+def _is_in_workspace(manifest: Cut, lock: Cut) -> bool:
+    """Is the manifest beside the lock file, or in a folder that this names? A test's fixture is neither."""
+    folder = posixpath.dirname(manifest.path)
+    if folder == posixpath.dirname(lock.path):
+        return True
+    return repo_paths.to_bytes(posixpath.basename(folder)) in lock.content
 
 
 def _mentions(lock: Version, package: str) -> list[str]:

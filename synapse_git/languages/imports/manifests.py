@@ -104,7 +104,7 @@ def names_modules(path: str) -> bool:
 
 def is_malformed(path: str, content: bytes) -> bool:
     """Is it JSON that cannot be read, as in the middle of an edit?"""
-    return path.endswith(".json") and b'"' in content and not load_json(content)
+    return path.endswith((".json", ".jsonc")) and b'"' in content and not load_json(content)
 
 
 def specifiers(path: str, content: bytes) -> set[str]:

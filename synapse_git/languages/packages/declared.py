@@ -1,4 +1,4 @@
-"""Read the packages that a manifest declares. Pure."""
+"""Read the packages that a manifest declares, and the settings that steer their install. Pure."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from fnmatch import fnmatchcase
 from functools import lru_cache
 from typing import NamedTuple
 
+from synapse_git.base import package_managers
 from synapse_git.languages.imports import manifests
 
 
@@ -25,7 +26,9 @@ class _Format(NamedTuple):
 
 _REQUIREMENT = r"^([A-Za-z][\w.-]*+)(?![:+/])[^#\n]*"
 _FORMATS = (
-    _Format("package.json deno.json", "JavaScript"),
+    _Format("package.json deno.json deno.jsonc", "JavaScript"),
+    # A catalog only gives versions. The packages that code may import are in package.json.
+    _Format("pnpm-workspace.yaml", "", r"""^ +["']?(@?\w[\w./-]*)["']?: +[^\s#].*"""),
     _Format("pyproject.toml Pipfile pixi.toml", "Python"),
     _Format("requirements*.txt requirements*.in *-requirements.txt", "Python", _REQUIREMENT),
     _Format("environment.yml", "Python", r"^ *- ([\w.-]+).*"),
@@ -45,7 +48,18 @@ _FORMATS = (
 # The keys of JSON and TOML below which packages are listed, and those below which groups of packages are.
 _LIST_KEY = re.compile(r".*[dD]ependencies|require(-dev)?")
 _GROUPS_KEYS = ("optional-dependencies", "dependency-groups")
-_TOP_LEVEL_KEYS = {"Pipfile": ("packages", "dev-packages"), "deno.json": ("imports",)}
+_TOP_LEVEL_KEYS = {"Pipfile": ("packages", "dev-packages"), "deno.json": ("imports",), "deno.jsonc": ("imports",)}
+# These keys of a project have no effect on its lock file.
+_HARMLESS_KEYS = """
+    scripts gui-scripts entry-points tasks description readme keywords categories classifiers author authors
+    contributors maintainers homepage documentation repository bugs urls private publish publishConfig packageManager
+    type main module browser types typings exports imports files sideEffects autoload autoload-dev
+    babel browserslist commitlint eslintConfig husky jest lint-staged prettier simple-git-hooks compilerOptions fmt lint
+    lints profile metadata lib test bench example
+"""
+_COMMENT_LINE = ("#", "//", "<!--")
+
+Keys = tuple[str, ...]
 
 
 def ecosystem(path: str) -> str:
@@ -68,6 +82,25 @@ def packages(path: str, content: bytes) -> dict[str, set[str]] | None:
     return declared
 
 
+def settings(path: str, content: bytes) -> dict[Keys, object] | None:
+    """Read what may affect the lock file outside the lists of packages, such as overrides. None if that fails.
+
+    In JSON and TOML, each value is under the keys that lead to it. In other formats, each line is its own key.
+    """
+    found = _format(path)
+    if found is None or manifests.is_malformed(path, content):
+        return None
+    if found.declaration:
+        rest = re.sub(found.declaration, "", _text(content), flags=re.MULTILINE)
+        lines = map(str.strip, rest.splitlines())
+        return {(line,): True for line in lines if re.search(r"\w", line) and not line.startswith(_COMMENT_LINE)}
+    try:
+        values = dict(_values(path, _document(path, content)))
+    except (ValueError, RecursionError):
+        return None
+    return {keys: value for keys, value in values.items() if not _lists_packages(path, keys) and not _is_harmless(keys)}
+
+
 def normalized(text: str) -> str:
     """Remove the differences in spelling that a name may have in a manifest, a lock file and an import."""
     return text.lower().replace("_", "-").replace(".", "-")
@@ -82,28 +115,50 @@ def _format(path: str) -> _Format | None:
 
 
 def _declarations(path: str, found: _Format, content: bytes) -> Iterator[tuple[str, str]]:
-    import tomllib  # slow to load
-
-    text = content.decode("utf-8-sig", "replace").replace("\r\n", "\n")
     if found.declaration:
-        for declaration in re.finditer(found.declaration, text, re.MULTILINE):
+        for declaration in re.finditer(found.declaration, _text(content), re.MULTILINE):
             yield declaration[1], declaration[0].strip()
         return
-    document = manifests.load_json(content) if path.endswith(".json") else tomllib.loads(text)
-    for key in _TOP_LEVEL_KEYS.get(posixpath.basename(path), ()):
-        yield from _in_list(key, document.get(key))
-    yield from _in_table(document)
+    for keys, value in _values(path, _document(path, content)):
+        if _lists_packages(path, keys):
+            yield from _in_list(keys[-1], value)
 
 
-def _in_table(table: Mapping[str, object]) -> Iterator[tuple[str, str]]:
+def _text(content: bytes) -> str:
+    return content.decode("utf-8-sig", "replace").replace("\r\n", "\n")
+
+
+def _document(path: str, content: bytes) -> Mapping[str, object]:
+    import tomllib  # slow to load
+
+    return manifests.load_json(content) if path.endswith((".json", ".jsonc")) else tomllib.loads(_text(content))
+
+
+def _values(path: str, table: Mapping[str, object], above: Keys = ()) -> Iterator[tuple[Keys, object]]:
+    """Flatten nested tables. A list of packages stays one value."""
     for key, value in table.items():
-        if key in _GROUPS_KEYS:
-            for group, listed in manifests.table(value).items():
-                yield from _in_list(group, listed)
-        elif _LIST_KEY.fullmatch(key):
-            yield from _in_list(key, value)
+        keys = (*above, key)
+        if isinstance(value, dict) and not _lists_packages(path, keys):
+            yield from _values(path, value, keys)
         else:
-            yield from _in_table(manifests.table(value))
+            yield keys, value
+
+
+def _lists_packages(path: str, keys: Keys) -> bool:
+    *above, key = keys
+    if not above and key in _TOP_LEVEL_KEYS.get(posixpath.basename(path), ()):
+        return True
+    is_group = bool(above) and above[-1] in _GROUPS_KEYS
+    return is_group or (key not in _GROUPS_KEYS and bool(_LIST_KEY.fullmatch(key)))
+
+
+def _is_harmless(keys: Keys) -> bool:
+    match keys:
+        case ("tool", tool, *_) if not package_managers.of_program(tool):
+            return True
+        case ("tool", _, key, *_) | ("project" | "package" | "workspace", key, *_) | (key, *_):
+            return key in _HARMLESS_KEYS.split()
+    return False
 
 
 def _in_list(group: str, listed: object) -> Iterator[tuple[str, str]]:

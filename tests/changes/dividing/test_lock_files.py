@@ -151,6 +151,73 @@ def test_declaring_a_package_that_came_with_anothers_install_follows_it(box):
     assert plan(repo, "ana").ties == []
 
 
+@pytest.mark.parametrize(
+    ("path", "lock", "text", "is_tied"),
+    [
+        ("package.json", "package-lock.json", '{"overrides": {"jest": "OLD"}}', True),
+        ("package.json", "package-lock.json", '{"workspaces": ["OLD"]}', True),
+        ("package.json", "package-lock.json", '{"scripts": {"test": "OLD"}}', False),
+        ("package.json", "package-lock.json", '{"dependencies": {"z": "OLD"}}', False),
+        ("fixtures/broken/package.json", "package-lock.json", '{"version": "OLD"}', False),
+        ("pyproject.toml", "uv.lock", '[project]\nrequires-python = "OLD"', True),
+        ("pyproject.toml", "uv.lock", '[tool.uv.sources]\nz = { path = "OLD" }', True),
+        ("pyproject.toml", "uv.lock", '[project.scripts]\napp = "OLD"', False),
+        ("pyproject.toml", "uv.lock", '[tool.ruff]\nsrc = ["OLD"]', False),
+        ("Cargo.toml", "Cargo.lock", '[patch.crates-io]\nz = { path = "OLD" }', True),
+        ("Cargo.toml", "Cargo.lock", '[profile.dev]\npanic = "OLD"', False),
+        ("pnpm-workspace.yaml", "pnpm-lock.yaml", "packages:\n  - OLD", True),
+        ("pnpm-workspace.yaml", "pnpm-lock.yaml", "catalog:\n  pear: OLD", True),
+        ("pnpm-workspace.yaml", "pnpm-lock.yaml", "catalog:\n  z: OLD", False),
+        ("deno.jsonc", "deno.lock", '// app\n{"imports": {"pear": "OLD"}}', True),
+        ("deno.jsonc", "deno.lock", '// app\n{"tasks": {"dev": "OLD"}}', False),
+        ("Gemfile", "Gemfile.lock", 'source "OLD"', True),
+        ("Gemfile", "Gemfile.lock", "# OLD", False),
+    ],
+)
+def test_an_install_needs_the_earlier_changes_that_it_may_have_locked(box, path, lock, text, is_tied):
+    repo = Recorded(box, {path: f"{text}\n", lock: lock_text(lock)})
+    repo.edit("ana", path, "OLD", "NEW")
+    install(repo, "bob", {lock: lock_text(lock, "pear")})
+    assert tied(repo, "bob") == ({lock} if is_tied else set())
+
+
+@pytest.mark.parametrize(("first", "second", "is_tied"), [("z", "test", True), ("test", "z", False)])
+def test_only_a_setting_from_before_the_install_counts(box, first, second, is_tied):
+    manifest = json.dumps({"overrides": {"z": "1"}, "scripts": {"test": "1"}}, indent=2)
+    repo = Recorded(box, node_project() | {"package.json": manifest})
+    repo.edit("ana", "package.json", f'"{first}": "1"', f'"{first}": "2"')
+    install(repo, "bob", {"package-lock.json": lock_text("package-lock.json", "pear")})
+    repo.edit("ana", "package.json", f'"{second}": "1"', f'"{second}": "2"')
+    assert bool(tied(repo, "bob")) == is_tied
+
+
+@pytest.mark.parametrize("has_locked_it", [True, False])
+def test_an_override_needs_the_install_that_has_locked_it(box, has_locked_it):
+    repo = Recorded(box, node_project() | {"package.json": '{"overrides": {"z": "1"}}'})
+    repo.edit("ana", "package.json", "1", "2")
+    lock = lock_text("package-lock.json", "pear")
+    if has_locked_it:
+        lock = lock.replace('z": {\n      "version": "1', 'z": {\n      "version": "2')
+    install(repo, "bob", {"package-lock.json": lock})
+    assert tied(repo, "ana") == ({"package.json"} if has_locked_it else set())
+
+
+def test_an_install_that_writes_its_packages_source_is_still_unrelated_to_the_next(box):
+    def project(*added):
+        names = sorted([*COMMITTED, *added])
+        listed = "".join(f'  "{name}",\n' for name in names)
+        sources = "".join(f'{name} = {{ path = "{name}" }}\n' for name in names)
+        manifest = f"[project]\ndependencies = [\n{listed}]\n[tool.uv.sources]\n{sources}"
+        return {"pyproject.toml": manifest, "uv.lock": lock_text("uv.lock", *added)}
+
+    repo = Recorded(box, project())
+    install(repo, "ana", project("fig"), "uv")
+    install(repo, "bob", project("fig", "pear"), "uv")
+    planned = plan(repo, "bob")
+    assert planned.ties == []
+    assert contents(planned) == project("pear")
+
+
 def test_installs_that_extend_one_line_of_the_manifest_go_in_in_order(box):
     def project(*added):
         manifest = f"[project]\ndependencies = {json.dumps([*COMMITTED, *added])}\n"
