@@ -8,13 +8,15 @@ from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.stages import combine
-from synapse_git.repo import git, reflogs, settings
+from synapse_git.repo import ancestry, git, reflogs, settings
 
 
 def advice(invocation: Invocation, branch: Branch, main: Branch) -> str:
     """Name the changed lock files and their install; '' if there are none. Raises: CheckoutError."""
     here = invocation.checkout
-    fork = git.output(here.common_dir, "merge-base", branch.commit, main.commit)
+    fork = ancestry.merge_base(here.common_dir, branch.commit, main.commit)
+    if not fork:
+        raise git.GitFailed(f"{branch.shown} has no history in common with {main.shown}")
     locks = _changed_locks(invocation, fork, main.commit) & _changed_locks(invocation, branch.commit, main.commit)
     locks |= _not_installed(invocation, branch)
     if not locks:

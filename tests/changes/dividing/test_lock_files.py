@@ -6,7 +6,7 @@ import json
 import pytest
 
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
-from tests.changes.dividing.test_ties import plan
+from tests.changes.dividing.shared_files import plan
 from tests.changes.recorded import Recorded
 
 # Committed packages lie between the new ones, so that no changes touch.

@@ -1,22 +1,12 @@
 """What Poetry, pnpm, pip and setuptools lay out, as each of them does it."""
 
-import base64
-import hashlib
 import json
-import os
 
 import pytest
 
-from tests.isolation.environment.test_environment import virtualenv
+from tests.isolation.dependencies import install_with_pnpm, poetry_virtualenv, virtualenv
 
 HALF_DONE = 'print("half done")\n'
-
-
-def poetry_virtualenv(box, folder, project, version="3.11"):
-    digest = base64.urlsafe_b64encode(hashlib.sha256(bytes(project)).digest()).decode()
-    site = virtualenv(box, folder / f"shop-{digest[:8]}-py{version}")
-    (site / "dep.py").write_text(f"print('dep of {version}')\n")
-    return site
 
 
 @pytest.fixture
@@ -81,17 +71,6 @@ def test_a_strict_editable_install_leads_into_the_copy(project, box):
     project.write("ana", "src/shop.py", HALF_DONE)
     answer = project.alone(".venv/bin/shop", "--clean")
     assert (answer["out"], answer["notes"]) == ("base\n", [])
-
-
-def install_with_pnpm(box, root, sources, names):
-    """The directory ``sources`` as a ``file:`` dependency. Returns the relative path of the package."""
-    package = "node_modules/.pnpm/@shop+lib@file+lib/node_modules/@shop/lib"
-    lock = f"packages:\n  '@shop/lib@file:{sources}':\n    resolution: {{directory: {sources}, type: directory}}\n"
-    box.write("node_modules/.pnpm/lock.yaml", lock)
-    (root / package).mkdir(parents=True)
-    for name in names:
-        os.link(root / sources / name, root / package / name)
-    return package
 
 
 def test_a_local_package_of_pnpm_has_only_the_writers_changes(project, box):
