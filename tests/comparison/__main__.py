@@ -25,6 +25,8 @@ RANDOM_SUITES = (
     "tests/changes/undo/test_hunks.py",
     "tests/changes/undo/test_random_moves.py",
 )
+# These build a hub from the source's inner parts, whose names change. The release gets its own versions.
+_WIRING = ("tests/conftest.py", "tests/changes/in_process.py")
 _CHECKOUT = Path(__file__).parents[2]
 
 
@@ -64,6 +66,8 @@ def _play_release(given, scratch):
     copy = scratch / "copy"
     checkout.copy(_CHECKOUT / "tests", copy / "tests", with_bytecode=False)
     shutil.copy(_CHECKOUT / "pyproject.toml", copy)
+    for path in _WIRING:
+        (copy / path).write_bytes(subprocess.check_output(["git", "show", f"{given.release}:{path}"], cwd=_CHECKOUT))
     file = copy / "records.jsonl"
     _play(given, release.python, copy, file)
     if not file.stat().st_size:
