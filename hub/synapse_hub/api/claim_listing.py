@@ -31,7 +31,7 @@ async def claims(services: Services, request: Request) -> Response:
     if requests.peer(request):
         owner(services, requests.peer(request), wanted.get("namespace", ""))
     if not requests.peer(request):
-        await services.peer_feeds.wait_for_news()
+        await services.peer_feeds.wait_for_feeds()
     state, now = services.hub.state, services.hub.now()
     granted = (claim for key in _candidates(state, wanted) if (claim := state.live(key, now)))
     elsewhere = () if requests.peer(request) else services.claims.forwarded()

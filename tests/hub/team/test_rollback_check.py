@@ -80,7 +80,7 @@ def test_inv_mh_1_who_asks_while_the_owner_starts_waits_for_its_members(tmp_path
     async def play() -> None:
         async with put_back(tmp_path) as (team, earlier):
             with started(earlier, team) as owner:
-                owner.services.peer_feeds.expect_news()
+                owner.services.peer_feeds.expect_feeds()
                 claim = asyncio.create_task(owner.claim("mine", "src", agent="ana"))
                 await asyncio.sleep(0.05)
                 owner.services.team_changed()

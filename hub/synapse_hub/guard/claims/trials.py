@@ -25,10 +25,10 @@ def is_impostor(services: Services, agent: str, session: str) -> bool:
     return name_owned_refusal(services.hub.state, agent, session, services.hub.now()) is not None
 
 
-def wait_for_news(services: Services, loop: EventLoop, namespace: str) -> None:
+def wait_for_feeds(services: Services, loop: EventLoop, namespace: str) -> None:
     """Wait briefly for the team's claims, if the hub has just started or the namespace is changing its owner."""
     if is_shared(namespace):
-        loop.wait(services.peer_feeds.wait_for_news(namespace))
+        loop.wait(services.peer_feeds.wait_for_feeds(namespace))
 
 
 def problem_of(services: Services, rejected: Rejected) -> Problem:
