@@ -85,7 +85,7 @@ def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Compar
     base = ancestry.merge_base(here.common_dir, branch.commit, *mains) if branch.commit else ""
     for commit in mains if base else ():
         part = merged_branches.merged_part(here.common_dir, branch.commit, commit)
-        if part.is_rewritten and ancestry.contains(here.common_dir, part.last, base, if_missing=True):
+        if part.is_rewritten and ancestry.contains(here.common_dir, part.last, base):
             base = part.last
     return Comparison(branch._replace(name="") if branch.is_detached else branch, main, base)
 

@@ -14,7 +14,7 @@ _BAD_REVISION = (128, 129)
 def contains(repository: git.Repository, tip: str, commit: str, *, if_missing: bool | None = None) -> bool:
     """Is ``commit`` an ancestor of ``tip``, or ``tip`` itself?
 
-    ``if_missing``: the answer if Git cannot find one of the two. Without it, that raises `git.GitFailed`.
+    ``if_missing``: the answer if Git cannot find or read a commit. Without it, that raises `git.GitFailed`.
     """
     status, _, errors = git.start(repository, "merge-base", "--is-ancestor", commit, tip).finish()
     if status in (0, _NO_ANSWER):

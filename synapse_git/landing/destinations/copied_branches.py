@@ -56,4 +56,4 @@ def _was_taken_from(common_dir: str, beginning: Sequence[RefMove], source: remot
 
 
 def _is_on_main(here: Checkout, main: Branch, commit: str) -> bool:
-    return ancestry.contains(here.common_dir, main.commit, commit, if_missing=True)
+    return ancestry.contains(here.common_dir, main.commit, commit)

@@ -34,7 +34,7 @@ def check_remote_branches(here: Checkout, branch: Branch, main: Branch, pushed_a
             continue
         if not merged_branches.has_changes_of(here.common_dir, main.commit, tip):
             detail = f"putting it on {main.shown} would rewrite commits that {repo_paths.show(holder.short)} has too"
-            may_be_base = not ancestry.contains(here.common_dir, tip, branch.commit, if_missing=True)
+            may_be_base = not ancestry.contains(here.common_dir, tip, branch.commit)
             raise NotLanded(Reason.REMOTE, detail, _fix(branch, main, holder.short if may_be_base else ""))
 
 

@@ -2,6 +2,9 @@
 
 import pytest
 
+from synapse_git.landing.destinations import pushed_commits
+from synapse_git.landing.destinations.push_target import Target
+from synapse_git.repo import checkout, git
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 
@@ -259,3 +262,14 @@ def test_a_change_that_a_rebase_took_out_of_a_colleague_s_commit_is_not_called_k
 def test_a_commit_that_the_printed_pull_would_drop_is_named(project, remote, one):
     remote.colleague("git reset -q --hard HEAD^; echo t >t.txt; git add .; git commit -qm t; git push -qf", "one")
     assert remote.land("one")["detail"].partition("The pull will drop")[2].split('"')[1::2] == ["three"]
+
+
+def test_a_damaged_commit_does_not_make_a_forced_push_look_like_a_plain_one(project, one):
+    here, main = checkout.find(str(one), project.box.env), project.at("main")
+    target = Target(remote="origin", url="", is_tracked=True, name="one", tip=project.at("one"))
+    damaged = project.at("one^")
+    file = project.root / ".git/objects" / damaged[:2] / damaged[2:]
+    file.unlink()
+    file.touch()  # as after a power cut
+    with pytest.raises(git.GitFailed, match="is corrupt"):
+        pushed_commits.is_forced(here, main, target)
