@@ -6,7 +6,7 @@ import os
 
 from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.destinations.remote_view import DEFAULT_BRANCH
-from synapse_git.repo import commit_lists
+from synapse_git.repo import ancestry
 from synapse_git.repo.remotes import RemoteBranch
 
 
@@ -27,6 +27,6 @@ def follow_rename(network: Network, directory: str, old: RemoteBranch) -> Remote
     if not new or not network.fetch(directory, new).ok or not network.set_default(directory, new).ok:
         return None
     # If the branch was deleted instead, our ref may be the last one to its commits.
-    if commit_lists.is_empty(directory, old.ref, f"^{new.ref}", missing="skip"):
+    if ancestry.contains(directory, new.ref, old.ref, if_missing=False):
         network.forget(directory, old)
     return new

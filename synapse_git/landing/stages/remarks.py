@@ -13,7 +13,7 @@ from synapse_git.landing.model.outcome import Outcome, Status
 from synapse_git.landing.stages import own_sources
 from synapse_git.landing.stages.destination import Candidate
 from synapse_git.merging import merged_branches, numbered_files
-from synapse_git.repo import checkout, commit_lists, refs, settings
+from synapse_git.repo import ancestry, checkout, commit_lists, refs, settings
 from synapse_git.repo.checkout import Checkout
 
 _DONE = (Status.LANDED, Status.PUSHED)
@@ -25,8 +25,9 @@ def on_landed(
 ) -> Iterator[str]:
     """``branch`` and ``main`` are as they were before the landing. Raises: CheckoutError."""
     yield from _on_tests(invocation, branch, outcome)
+    common_dir = invocation.checkout.common_dir
     pushed = branch.upstream.startswith("refs/remotes/") and branch.upstream != main.upstream
-    if pushed and branches.count(invocation.checkout, branch.upstream, f"^{outcome.commit}"):
+    if pushed and not ancestry.contains(common_dir, outcome.commit, branch.upstream, if_missing=True):
         yield f"{repo_paths.show(branch.upstream.removeprefix('refs/remotes/'))} still has its earlier commits"
     yield from _on_numbered_files(invocation, branch, main, changes)
 
