@@ -206,3 +206,18 @@ def test_your_save_while_the_hook_runs_in_the_copy_stays_yours(box, repo, one):
     box.done("synapse-git", "install")
     one.run("synapse-git commit -m one")
     assert "+saved" in box.done("synapse-git", "diff", "you")
+
+
+def test_the_repeat_in_the_copy_leaves_out_what_the_stopped_hook_has_made_of_a_draft(box, repo, one):
+    box.env["TMPDIR"] = str(box.home)
+    script(repo / ".git/hooks/pre-commit", 'for file in *.in; do cp "$file" "$file.out"; done; git add -A')
+    box.done("synapse-git", "install")
+    one.run("synapse-git commit --no-verify -m first")
+    SimulatedAgent(box, repo, "s2").run("echo draft >two.in")
+    one.run("echo done >one.in")
+
+    ended = one.run("echo second | synapse-git commit -q -F -").result
+
+    assert box.done("git", "show", "--format=%s", "--name-only").split() == ["second", "one.in", "one.in.out"]
+    assert "Ignore its advice" in ended.err and "the second attempt has made the commit" in ended.err
+    assert "synapse-git-message-" not in ended.err

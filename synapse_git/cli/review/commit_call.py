@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from synapse_git.base import texts
+from synapse_git.base.constants import PIPED_MESSAGE
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command_lines import CommandLine, repeated
 
@@ -78,7 +79,7 @@ def rereadable(options: Sequence[str]) -> Iterator[Sequence[str]]:
         return
     import tempfile  # most commits start sooner without it
 
-    with tempfile.NamedTemporaryFile(prefix="synapse-git-message-") as file:
+    with tempfile.NamedTemporaryFile(prefix=PIPED_MESSAGE) as file:
         file.write(sys.stdin.buffer.read())
         file.flush()
         yield [f"--file={file.name}", *others]

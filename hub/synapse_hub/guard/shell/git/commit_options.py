@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from synapse_git.base.constants import PIPED_MESSAGE
 from synapse_hub.guard.shell.git.git_words import GitWords
 from synapse_hub.guard.shell.model.effects import CommitOptions
 
@@ -41,8 +42,8 @@ def _message(words: GitWords) -> tuple[str, ...]:
     """A placeholder stands for a message that comes from a pipe, has several lines, or is known only to the shell."""
     if words.has("F", "file"):
         path = os.path.join(words.directory, words.value("F", "file"))
-        is_file = os.path.isfile(path) and not path.startswith(("/dev/fd/", "/dev/stdin", "/proc/"))
-        return ("-F", path) if is_file else ANY_MESSAGE
+        is_piped = path.startswith(("/dev/fd/", "/dev/stdin", "/proc/")) or f"/{PIPED_MESSAGE}" in path
+        return ("-F", path) if os.path.isfile(path) and not is_piped else ANY_MESSAGE
     options = []
     for text in words.all_values("m", "message"):
         if text is None or not text.isprintable():
