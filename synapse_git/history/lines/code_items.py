@@ -52,10 +52,7 @@ Item = list[Token]
 
 def read(texts: Sequence[bytes]) -> list[Item]:
     """Split lines into their outermost items. Layout and comments are left out."""
-    reader = _Reader()
-    for row, text in enumerate(texts):
-        reader.add_line(row, text)
-    return reader.root.items
+    return _Reader(texts).root.items
 
 
 def tokens(items: Sequence[Item]) -> Iterator[Token]:
@@ -85,9 +82,10 @@ def continues_statement(text: bytes) -> bool:
     return re.match(_CONTINUES, text) is not None
 
 
-def ends_with_comma(text: bytes) -> bool:
-    code, _ = split_comment(text)
-    return code.rstrip().endswith(b",")
+def open_parenthesis_row(texts: Sequence[bytes]) -> int | None:
+    """Find the line of the innermost bracket that ``texts`` leave open. None if that is a brace, as of a block."""
+    bracket, _, row = _Reader(texts).open[-1]
+    return None if bracket == b"{" else row
 
 
 def split_comment(text: bytes) -> tuple[bytes, bytes]:
@@ -121,13 +119,15 @@ def without_strings(text: bytes) -> bytes:
 
 
 class _Reader:
-    def __init__(self) -> None:
+    def __init__(self, texts: Sequence[bytes]) -> None:
         self.root = Token(b"{", 0)
-        # Each open bracket, with the token that gets its items. One that is only layout has the outer token.
-        self._open = [(b"{", self.root)]
+        # Each open bracket, the token that gets its items, and its row. One that is only layout has the outer token.
+        self.open = [(b"{", self.root, 0)]
+        for row, text in enumerate(texts):
+            self._add_line(row, text)
 
-    def add_line(self, row: int, text: bytes) -> None:
-        bracket, _ = self._open[-1]
+    def _add_line(self, row: int, text: bytes) -> None:
+        bracket, _, _ = self.open[-1]
         if bracket == b"{" and not continues_statement(text):
             self._end_item()
         parts = [part for _, part in re.findall(_TOKEN, text) if part]
@@ -138,18 +138,18 @@ class _Reader:
             elif part in _CLOSERS:
                 self._close(part, row)
             elif is_last and part in _OPENERS and _ends_with_layout_bracket(text):
-                self._open.append((part, self._parent))
+                self.open.append((part, self._parent, row))
             elif not (is_last and part == b"\\"):
                 self._add(Token(part.replace(b"'", b'"'), row))
 
     @property
     def _parent(self) -> Token:
-        return self._open[-1][1]
+        return self.open[-1][1]
 
     def _add(self, token: Token) -> None:
         self._parent.items[-1].append(token)
         if token.text in _OPENERS:
-            self._open.append((token.text, token))
+            self.open.append((token.text, token, token.row))
 
     def _end_item(self, *, has_comma: bool = False) -> None:
         if item := self._parent.items[-1]:
@@ -157,13 +157,16 @@ class _Reader:
             self._parent.items.append([])
 
     def _close(self, closer: bytes, row: int) -> None:
-        if len(self._open) == 1:  # it was opened above the fragment
+        if len(self.open) == 1:  # it was opened above the fragment
             self._end_item()
             return
-        _, closed = self._open.pop()
+        _, closed, _ = self.open.pop()
         if closed is not self._parent:
             closed.text += closer
             closed.closing_row = row
+        elif closer == b")" and len(closed.items) > 1 and not closed.items[-1]:
+            # The last comma of a wrapped tuple does not join it to the next statement.
+            closed.items[-2][-1].has_comma = False
 
 
 def _ends_with_layout_bracket(text: bytes) -> bool:

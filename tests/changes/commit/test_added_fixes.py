@@ -37,6 +37,16 @@ FIXES = [
     ("py", "    rows.filter(\n        state='draft',\n«        owner=user,\n»    ).delete()\n"),
     ("py", "    rows.filter(\n«        owner=user,\n»        state='draft',\n    ).delete()\n"),
     ("py", "    old = (\n        rows.drafts()\n«        .of(user)\n»        .delete()\n    )\n"),
+    ("py", "    rows.filter(\n«        owner=user,\n        # only hers\n»        state='draft',\n    ).delete()\n"),
+    ("py", "    old = (\n        rows.drafts()\n«        # only hers\n        .of(user)\n»        .delete()\n    )\n"),
+    ("py", "    ADMIN_ONLY = (\n        'delete',\n«        'export',\n»    )\n"),
+    ("py", "    own = [\n        row\n        for row in rows\n«        if row.owner == user\n»    ]\n"),
+    ("py", '    run("""\n        DELETE FROM orders\n«        WHERE expired\n»    """)\n'),
+    ("js", "  const old = rows\n    .drafts()«\n    .of(user)»;\n"),
+    ("js", "  if (\n    user.isActive &&\n«    user.isAdmin &&\n»    url\n  ) {\n    grant();\n  }\n"),
+    ("tsx", '  const link = (\n    <a\n      href={url}\n«      rel="noopener"\n»    />\n  );\n'),
+    ("go", "\tdb.Drafts().\n«\t\tOf(user).\n»\t\tDelete()\n"),
+    ("java", '    String query = "DELETE FROM orders "\n«        + "WHERE expired "\n»        + "LIMIT 1";\n'),
     ("js", "  cookie('id', user.id, { path: '/'«, httpOnly: true» });\n"),
     ("js", "  const port = parseInt(url«, 10»);\n"),
     ("js", "  rows.remove({\n    state: 'draft',\n«    owner: user,\n»  });\n"),
@@ -66,6 +76,7 @@ NEIGHBOURS = [
     ("py", "    from os import (\n        chdir,\n«        getcwd,\n»        listdir,\n    )\n"),
     ("js", "  each(rows, () => {\n    load(url);\n«    log(user);\n»    save(rows);\n  });\n"),
     ("rs", "    use std::fs::{\n        copy,\n«        read,\n»        write,\n    };\n"),
+    ("rs", "    fn cut<'a>(x: &'a str) -> &'a str {\n        x\n    }\n«    log(user);\n»"),
     ("json", '  "packages": {\n    "a": "1",\n«    "b": "1",\n»    "c": "1"\n  },\n'),
 ]
 
@@ -93,6 +104,35 @@ def test_a_statement_or_import_between_new_lines_is_no_fix(box, kind, text):
 @pytest.mark.parametrize("text", ["    b,\n«    c,\n»    d,\n", "    b=g(1),« c=2,»\n"])
 def test_two_agents_add_to_a_committed_list(box, text):
     assert not plan(edited(box, "py", text, "f(\n    a,\n@    z,\n)\n"), "ana").ties
+
+
+def test_two_agents_add_to_a_committed_chain(box):
+    assert not plan(edited(box, "rs", "    .b()\n«    .c()\n»    .d()\n", "routes()\n@    .run();\n"), "ana").ties
+
+
+def test_a_turn_goes_in_without_the_item_that_the_agents_next_turn_added(box):
+    repo = Recorded(box, {"m.py": "x = 1\n"})
+    for items in ("    a,\n", "    a,\n    b,\n"):
+        repo.begin_turn("ana")
+        repo.write("ana", "m.py", f"x = 1\nf(\n{items})\n")
+    repo.synapse("commit", "-m", "x", "--of", "ana", "--turn", "1")
+    assert "b," not in repo.git("show", "HEAD:m.py")
+
+
+def test_a_fix_of_a_turn_is_not_to_be_committed_first(box):
+    repo = Recorded(box, {"m.py": "x = 1\n"})
+    repo.begin_turn("ana")
+    repo.write("ana", "m.py", "x = 1\nf(a)\n")
+    repo.write("ben", "m.py", "x = 1\nf(a, b)\n")
+    refused = box.synapse("commit", "-m", "x", "--of", "ana", "--turn", "1", cwd=repo.root)
+    assert "Leave out --turn" in refused.err
+
+
+def test_the_advice_for_a_fix_leaves_a_third_agent_out(box):
+    repo = edited(box, "py", "    rows.filter(\n        state='draft',\n«        owner=user,\n»    ).delete()\n")
+    repo.write("cy", "m.py", "LIMIT = 1\n" + repo.read("m.py"))
+    refused = box.synapse("commit", "-m", "x", "--of", "ana", cwd=repo.root)
+    assert "--of ben" in refused.err and "--of cy" not in refused.err
 
 
 def test_a_fixed_call_goes_in_together_with_its_fix(box):
