@@ -15,6 +15,7 @@ MEASURES = (
     "commit",
     "commit_hooks",
     "command",
+    "last_release",
     "agents",
     "long_file",
     "load",

@@ -1,4 +1,4 @@
-"""An agent's ``synapse-git commit`` in a project with 10,000 installed files, in turns with release 0.14.0.
+"""An agent's ``synapse-git commit`` in a project with 10,000 installed files, in turns with the last release.
 
 Each program has a hub and a repository of its own. The first round, which makes the private copy, does not count.
 The row for lint-staged needs it and prettier on PATH.
@@ -13,13 +13,12 @@ import shlex
 import shutil
 import sys
 
+from tests.bench.last_release import both_releases
 from tests.bench.measure import Row, Stopwatch, medians
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import Box
 from tests.support.hooking import script
-from tests.support.releases import Installation
 
-BASELINE = "aa576933"
 ROUNDS = 15
 PACKAGES, FILES_PER_PACKAGE = 1000, 10
 
@@ -78,20 +77,14 @@ def rows(box: Box) -> list[Row]:
     if shutil.which("lint-staged") and shutil.which("prettier"):
         hook = f"PATH=$PATH:{shlex.quote(os.environ['PATH'])} exec lint-staged -q"
         cases.append(("lint-staged with prettier, a shared file", hook, "shared.js", 1.3))
-    # Both are installed in the same way, so that they start equally fast.
-    old_program, new_program = (Installation(box.home / name, BASELINE) for name in ("old", "new"))
-    new_program.upgrade()
-    (box.home / "box").mkdir()
     stopwatch, measured = Stopwatch(), []
-    with Box(box.home / "box") as old_box:
-        old_program.activate(old_box)
-        new_program.activate(box)
+    with both_releases(box) as old_box:
         old, new = _Project(old_box, stopwatch), _Project(box, stopwatch)
         for what, hook, path, goal in cases:
             old.set_up(hook, path)
             new.set_up(hook, path)
             seconds = medians({"old": old.edit_and_commit, "new": new.edit_and_commit}, ROUNDS, clock=stopwatch)
             measured.append(
-                Row(f"`commit`, {what}; baseline: 0.14.0", seconds["new"] * 1e3, seconds["old"] * 1e3, goal)
+                Row(f"`commit`, {what}; baseline: the last release", seconds["new"] * 1e3, seconds["old"] * 1e3, goal)
             )
     return measured
