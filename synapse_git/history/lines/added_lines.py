@@ -9,7 +9,7 @@ from synapse_git.history.lines import code_items
 from synapse_git.history.lines.token_authors import MAX_BYTES, Change, CodeAuthorship, Texts
 
 _LEADING_OPERATOR = rb"\s*(?:\+ |\?\.)"
-_TRAILING_OPERATOR = (b"&&", b"||", b" +", b").")
+_TRAILING_OPERATOR = (b"&&", b"||", b" +")
 
 # A long new list may have additions in many places.
 _authorship_of = lru_cache(maxsize=4)(CodeAuthorship)
@@ -25,7 +25,7 @@ def is_added_to_own_code(change: Change, row: int, added: Texts) -> bool:
         return False
     opening_row = _enclosing_parenthesis_row(change.written, row)
     is_item = opening_row is not None or above[-1].endswith(b",") or inserted[-1].endswith(b",")
-    is_link = _is_continuation(inserted[0]) or above[-1].endswith(_TRAILING_OPERATOR)
+    is_link = _is_link(above[-1], inserted[0])
     if not (is_item or is_link):
         return False
     authorship = _authorship_of(change)
@@ -50,6 +50,13 @@ def _enclosing_parenthesis_row(texts: Texts, row: int) -> int | None:
     if opening_row is None or opening_row == code_items.open_parenthesis_row(texts):
         return None
     return opening_row
+
+
+def _is_link(above: bytes, text: bytes) -> bool:
+    """Does ``text`` go on with the expression in the line ``above``?"""
+    if above.endswith(b")."):  # a chain in Go, or the end of a sentence in a docstring
+        return re.match(rb"\s*\w+\(", text) is not None
+    return _is_continuation(text) or above.endswith(_TRAILING_OPERATOR)
 
 
 def _may_begin_chain(text: bytes, link: bytes) -> bool:

@@ -106,6 +106,11 @@ def test_two_agents_add_to_a_committed_list(box, text):
     assert not plan(edited(box, "py", text, "f(\n    a,\n@    z,\n)\n"), "ana").ties
 
 
+def test_two_agents_describe_their_parameters_in_one_docstring(box):
+    text = "    :param a: how often\n    (never by default).\n«    :param b: how long\n»"
+    assert not plan(edited(box, "py", text, 'def f():\n    """Run.\n\n@    """\n'), "ana").ties
+
+
 def test_two_agents_add_to_a_committed_chain(box):
     assert not plan(edited(box, "rs", "    .b()\n«    .c()\n»    .d()\n", "routes()\n@    .run();\n"), "ana").ties
 
