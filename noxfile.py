@@ -77,7 +77,7 @@ def prereleases(session: nox.Session) -> None:
 
 @nox.session
 def lint(session: nox.Session) -> None:
-    """The static checks of CI: ruff, mypy, import-linter, shellcheck and Biome."""
+    """The static checks of CI: ruff, mypy, import-linter, radon, shellcheck and Biome."""
     _prepare(session)
     session.run(".ci/check", external=True)
 
