@@ -411,8 +411,13 @@ run_tests() {
     [ -d tests/__pycache__ ] || compile_tests
     # Without bytecode every process of the run would prepare all of the tests anew.
     unset PYTHONDONTWRITEBYTECODE
+    # Each worker collects all tests. That pays only for the slow ones, which often wait.
+    case " $* " in
+    *" --all "* | *" --slow "*) workers=4 ;;
+    *) workers=2 ;;
+    esac
     # Workers that share a file would each set up its fixtures. tests/conftest.py orders the files.
-    exec "$environment/bin/python" -m pytest -n 4 --dist loadfile --no-loadscope-reorder "$@"
+    exec "$environment/bin/python" -m pytest -n "$workers" --dist loadfile --no-loadscope-reorder "$@"
 }
 
 # ---- the way through ----

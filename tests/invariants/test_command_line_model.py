@@ -254,7 +254,6 @@ class SuccessionRun(Run):
             task.unfinished.clear()
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("seed", range(20 if LONG else 1))
 def test_the_commands_agree_with_the_model(box, claude, seed):
     Run(box, claude, seed).play(STEPS * 3)

@@ -22,8 +22,16 @@ from tests.faults.scale import LONG
 # The fixtures of the conftest files that make a `Box`. The others, such as `repo`, build on these.
 _HUB_FIXTURES = frozenset({"box", "account", "alone", "crowd", "own_hub", "running"})
 _SLOW_FIXTURES = frozenset({"chromium", "database_server"})
-# Most of these run whole installations, in ways of their own.
-_SLOW_SUITES = ("tests/days/", "tests/e2e/", "tests/faults/")
+_SLOW_SUITES = (
+    # Most of these run whole installations, in ways of their own.
+    *("tests/days/", "tests/e2e/", "tests/faults/"),
+    # These read all of the source.
+    *("tests/test_documents.py", "tests/test_commands_in_texts.py"),
+    *("tests/repo/test_only_repo_queries_commits.py", "tests/history/storage/test_named_queries.py"),
+    # These try many generated cases, or run many programs.
+    *("tests/agents/test_printed_waits.py", "tests/views/test_replies.py", "tests/repo/test_commit_queries.py"),
+    *("tests/hub/guard/rules/commands/test_effects_fuzz.py", "tests/hub/guard/shell/output/test_listings.py"),
+)
 # Any command or hook in a box may start a hub.
 _HUB_STARTERS = (
     "tests.support.box.Box.__init__",

@@ -5,8 +5,6 @@ import pytest
 from tests.changes.dividing.shared_files import plan
 from tests.changes.recorded import Recorded
 
-pytestmark = pytest.mark.quick
-
 HEAD = {
     "rules.py": "def apply(value):\n    return value\n\n\ndef other(rule):\n    return rule\n",
     "main.py": "from rules import apply\n\nONE = apply(1)\n\nLAST = 0\n",

@@ -6,8 +6,6 @@ import pytest
 
 from tests.changes.recorded import Recorded
 
-pytestmark = pytest.mark.quick
-
 BASE = "import os\n"
 TOTAL = "def total(prices):\n    net = sum(prices)\n    return net\n"
 ROUNDED = TOTAL.replace("return net", "return round(net, 2)")

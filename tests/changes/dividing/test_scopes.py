@@ -1,10 +1,6 @@
 """A word in another scope does not stand in for a definition that is left out. The notation is that of `test_ties`."""
 
-import pytest
-
 from tests.changes.dividing.shared_files import plan, written
-
-pytestmark = pytest.mark.quick
 
 # `N` stands for the name, which differs for each file.
 TIED = {

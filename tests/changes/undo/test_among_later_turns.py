@@ -8,8 +8,6 @@ from synapse_git.changes.undo.request import LineRange
 from tests.changes.recorded import Recorded, numbered
 from tests.faults.scale import times
 
-pytestmark = pytest.mark.quick
-
 FUNCTION = "def area(side):\n    square = side * side\n    return square\n"
 
 

@@ -9,8 +9,6 @@ import pytest
 from tests.changes.dividing.shared_files import plan, versions, written
 from tests.changes.recorded import Recorded
 
-pytestmark = pytest.mark.quick
-
 # By file: the changes, in the notation of `test_ties`, and bob's part.
 NEEDED = {
     "first.py": ("A+import os, re|A+|x = 1|B+z = re.I", "import re||x = 1|z = re.I"),

@@ -9,8 +9,6 @@ import pytest
 from tests.changes.recorded import Recorded, numbered
 from tests.hub.watch.watching import lost
 
-pytestmark = pytest.mark.quick
-
 
 def after_reset(box, mine, theirs):
     """A reset has taken what the script ``mine`` did, and brought a commit of what ``theirs`` did."""
