@@ -9,7 +9,8 @@ from pathlib import Path
 
 import click
 
-from synapse_git.cli.app import program
+from synapse_git.cli.app import main, program
+from synapse_git.cli.common import catalog
 from synapse_git.cli.common.command import EVERYWHERE
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -67,3 +68,20 @@ def test_what_texts_say_to_type_exists() -> None:
     mentioned = [(file, match[1]) for file, text in _texts() for match in MENTIONED.finditer(text)]
     assert len(mentioned) > 300
     assert [(file, line, wrong) for file, line in mentioned if (wrong := _wrong(line))] == []
+
+
+def test_help_lists_every_command_that_a_message_names(capsys, tmp_path) -> None:
+    assert main(["synapse-git", "help", "--all"], {"HOME": str(tmp_path)}) == 0
+    listed = set(re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)  ", capsys.readouterr().out, re.MULTILINE))
+    groups = {command.split()[0] for command in listed if " " in command}
+    named = set()
+    for file, text in _texts():
+        if file.endswith(".md"):
+            continue
+        for first, second in re.findall(r"synapse-git (?:-C \S+ )?([a-z-]+)(?: ([a-z][a-z-]+))?", text):
+            if first in groups and second:
+                named.add(f"{first} {second}")
+            elif first in catalog.ALL:
+                named.add(first)
+    assert {"hub restart", "show", "resource list"} <= named
+    assert named - listed - groups == set()

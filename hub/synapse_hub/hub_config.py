@@ -5,11 +5,14 @@ The file is in the state directory. Without it the hub listens only on its socke
 
 from __future__ import annotations
 
+import base64
 import os
 import re
 import shutil
+import ssl
 import tomllib
 from contextlib import suppress
+from functools import cache
 from typing import Any, Literal
 
 import msgspec
@@ -26,6 +29,18 @@ ID_FORM = "up to 63 letters, digits, dots and dashes"
 DATABASES = ("postgresql://", "postgres://")
 ANYWHERE = ("0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _LOOPBACK = ("127.0.0.1", "::1", "localhost")
+_KEY_BYTES = 32
+# What each entry must be, where that is more than a string.
+_FORMS = {
+    "peers": "a table for each peer, such as [peers.laptop]",
+    "namespaces": 'a table for each team, such as [namespaces."acme/api"]',
+    "also": 'a list of addresses, such as ["https://10.0.0.9:8731"]',
+    "remotes": 'a list of URLs, such as ["git@example.com:acme/api.git"]',
+    "members": 'a list of names, such as ["laptop"]',
+    "exclusion": '"repository" or "worktree"',
+    "edits": '"warn" or "lock"',
+    "term": "a whole number",
+}
 
 Edits = Literal["", "warn", "lock"]
 
@@ -96,6 +111,9 @@ class HubFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     journal: str = ""
 
 
+_TABLES: dict[str, type[msgspec.Struct]] = {"peers": Peer, "namespaces": Namespace}
+
+
 def is_hub_name(text: str) -> bool:
     """Is ``text`` a valid name for a hub?"""
     return _ID.fullmatch(text) is not None
@@ -143,17 +161,77 @@ def parse(text: str, *, strict: bool = True) -> HubFile:
     _check_format(document.pop("format", 1))
     if not strict:
         document = _known_keys(document, HubFile)
-        for table, kind in (("peers", Peer), ("namespaces", Namespace)):
+        for table, kind in _TABLES.items():
             document[table] = {name: _known_keys(entry, kind) for name, entry in document.get(table, {}).items()}
     for name in ("loopback", "listen"):
         if name in document:
             document[name] = msgspec.structs.asdict(parse_address(document[name]))
-    try:
-        file = msgspec.convert(document, HubFile)
-    except msgspec.ValidationError as error:
-        raise ValueError(str(error)) from None
+    # Each peer and team comes first, since msgspec's error for the whole file would not name it.
+    for table, kind in _TABLES.items():
+        entries = document.get(table)
+        for name, entry in entries.items() if isinstance(entries, dict) else ():
+            _check_types(entry, kind, _heading(table, name))
+    _check_types(document, HubFile, "the top of the file")
+    file = msgspec.convert(document, HubFile)
     _check(file)
     return file
+
+
+def _heading(table: str, name: str) -> str:
+    return f"[{table}.{_value(name)}]"
+
+
+def _check_types(table: object, kind: type[msgspec.Struct], where: str) -> None:
+    """Check that ``table`` has the entries and types of ``kind``. Raises: ValueError, which names ``where``."""
+    if not isinstance(table, dict):
+        raise ValueError(f"{where} must be a heading, with its entries on the lines below it")
+    fields = {field.name: field for field in msgspec.structs.fields(kind)}
+    for name, value in table.items():
+        if name not in fields and name in HubFile.__struct_fields__:
+            raise ValueError(f"{name} is in {where}, but belongs above the first heading")
+        if name not in fields:
+            raise ValueError(f"`{name}` in {where} is unknown. The entries there are: {', '.join(fields)}")
+        try:
+            msgspec.convert(value, fields[name].type)
+        except msgspec.ValidationError:
+            raise ValueError(f"{name} in {where} must be {_FORMS.get(name, 'a string in quotation marks')}") from None
+    for name, field in fields.items():
+        if field.required and name not in table:
+            raise ValueError(f'{where} needs the line {name} = "…"')
+
+
+def peer_faults(file: HubFile) -> list[str]:
+    """Describe each peer's key or certificate that is malformed, with the fix.
+
+    They do not make the file invalid: the hub has always worked with its other peers.
+    """
+    faults = []
+    for name, peer in file.peers.items():
+        malformed = [] if _is_key(peer.key) else ["key"]
+        if peer.url and not _is_certificate(peer.certificate):
+            malformed.append("certificate")
+        faults += [
+            f"the {entry} in {_heading('peers', name)} of {NAME} is malformed, so {name} and this hub cannot work "
+            f"together. Copy it from what `synapse-git hub status` prints on {name}"
+            for entry in malformed
+        ]
+    return faults
+
+
+def _is_key(text: str) -> bool:
+    try:
+        return len(base64.b64decode(text, validate=True)) == _KEY_BYTES
+    except ValueError:
+        return False
+
+
+@cache  # each status asks for each peer
+def _is_certificate(text: str) -> bool:
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=base64.b64decode(text, validate=True))
+    except (ValueError, ssl.SSLError):
+        return False
+    return True
 
 
 def _check_format(found: object) -> None:
@@ -190,7 +268,7 @@ def _check(file: HubFile) -> None:
         )
     # Where the journal is shared, the id is in its database, too.
     if not (file.id or file.journal) and (file.listen or file.peers or file.namespaces):
-        raise ValueError("a hub with peers or namespaces needs an id")
+        raise ValueError('a hub with peers or namespaces needs an id. Name this machine on the first line: id = "NAME"')
     for name in filter(None, (file.id, *file.peers)):
         if not is_hub_name(name):
             raise ValueError(f"{name!r} cannot be the name of a hub, which is {ID_FORM}")
@@ -212,9 +290,15 @@ def _check_namespace(name: str, namespace: Namespace, file: HubFile) -> None:
         raise ValueError(f'[namespaces."{name}"]: a remote is a URL')
     for hub in (namespace.owner, *namespace.members):
         if hub != file.id and hub not in file.peers:
-            raise ValueError(f'[namespaces."{name}"]: {hub} is neither this hub nor one of its peers')
+            raise ValueError(
+                f'[namespaces."{name}"]: {hub} is neither this hub nor one of its peers. '
+                f"Correct the name, or add {_heading('peers', hub)} with its key"
+            )
     if namespace.owner != file.id and not file.peers[namespace.owner].url:
-        raise ValueError(f'[namespaces."{name}"]: its owner {namespace.owner} has no url')
+        raise ValueError(
+            f'[namespaces."{name}"]: its owner {namespace.owner} has no url. '
+            f"Add its url and certificate to {_heading('peers', namespace.owner)}"
+        )
 
 
 def render(file: HubFile) -> str:
@@ -225,7 +309,7 @@ def render(file: HubFile) -> str:
     for table, entries in tables.items():
         for name, entry in entries.items():
             given = msgspec.structs.asdict(entry)
-            lines += ["", f"[{table}.{_value(name)}]"]
+            lines += ["", _heading(table, name)]
             lines += [f"{field} = {_value(value)}" for field, value in given.items() if value]
     return "\n".join([*lines, ""])
 

@@ -20,6 +20,17 @@ def why_off(program: AgentProgram, path: str, root: str, env: Mapping[str, str])
 
     ``root``: the checkout that it is started in, '' for none.
     """
+    if why := _why_switched_off(program, path, root, env):
+        return why
+    return program.why_off(_SettingsFiles(program, root, env), path) if program.why_off else ""
+
+
+def lacks_only_trust(program: AgentProgram, path: str, root: str, env: Mapping[str, str]) -> bool:
+    """For hooks that do not run: will they once the user has trusted them, as is usual after an installation?"""
+    return bool(program.trust_file) and not _why_switched_off(program, path, root, env)
+
+
+def _why_switched_off(program: AgentProgram, path: str, root: str, env: Mapping[str, str]) -> str:
     for variable in program.off_variables:
         if env.get(variable, "").lower() in ("1", "true", "yes", "on"):
             return f"{variable} is set in your environment. Unset it"
@@ -35,7 +46,7 @@ def why_off(program: AgentProgram, path: str, root: str, env: Mapping[str, str])
         file, value = settings.effective(files, *key.split("."))
         if value is off:
             return f"{key} is {json.dumps(off)} in {file}. Remove that setting"
-    return program.why_off(settings, path) if program.why_off else ""
+    return ""
 
 
 def enables_plugin(program: AgentProgram, root: str, env: Mapping[str, str]) -> str:

@@ -45,6 +45,7 @@ def act(verb: str, names: Sequence[str], scope: str, cwd: str, env: Mapping[str,
     file was, or ''), after the former also ``note`` (what is left to the user); for ``status`` ``state`` (as
     `Configuration.state` has it, or ``off`` where installed hooks do not run), ``detail``, ``found`` (is it on
     PATH?) and ``plugin`` (are the hooks those of our plugin, which ``file`` enables?); for ``print`` ``text``.
+    ``install`` gives ``state`` too, which is ``untrusted`` where the hooks lack only the user's trust.
 
     Raises: CheckoutError, for a configuration that cannot be read or written, or a project that is none.
     """
@@ -178,12 +179,15 @@ def _one(verb: str, name: str, scope: str, here: Directories | None, env: Mappin
             _exclude(here, path, excluded=False)
         return about | {"changed": changed, "copy": configuration.copy}
     changed = verb == "install" and configuration.install()
-    state, detail, enabling = _state(name, scope, configuration, here.root if here else "", env)
+    root = here.root if here else ""
+    state, detail, enabling = _state(name, scope, configuration, root, env)
     about["file"] = enabling or path
     if verb == "status":
         return about | {"state": state, "detail": detail, "found": is_on_path(name, env), "plugin": bool(enabling)}
     if here and scope != USER and changed:
         _exclude(here, path, excluded=scope == CHECKOUT)
+    is_untrusted = state == "off" and agent_settings.lacks_only_trust(PROGRAMS[name], path, root, env)
+    about["state"] = "untrusted" if is_untrusted else state
     notes = [detail, PROGRAMS[name].note]
     if scope != USER:
         notes.append(PROGRAMS[name].project_note)

@@ -35,7 +35,8 @@ LastSeq = Callable[[str], int]
 def export(directory: str, target: str, *, with_key: bool) -> dict[str, Any]:
     """Write a backup to the new file ``target``, also while the hub runs. Raises: ArchiveError, HubFileBroken."""
     if not with_key:
-        lacks = [name for name in (_KEY, hub_config.NAME) if Path(directory, name).exists()]
+        has_settings = Path(directory, hub_config.NAME).exists()  # without them, no other hub knows the key
+        lacks = [name for name in (_KEY, hub_config.NAME) if has_settings and Path(directory, name).exists()]
         return export_and_repair.export(directory, target) | {"with_key": False, "lacks": lacks}
     hub_config.read(directory)  # a backup of a broken file would restore no team
     saved = _read_files(directory)

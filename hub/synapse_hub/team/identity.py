@@ -35,8 +35,7 @@ class Identity(msgspec.Struct, frozen=True):
     @property
     def public(self) -> str:
         """The public key as peers write it down: base64."""
-        raw = self.key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)
-        return base64.b64encode(raw).decode()
+        return _public_text(self.key)
 
     def server_context(self) -> ssl.SSLContext:
         """Make the TLS context for a listener with this certificate. Reads both files."""
@@ -47,6 +46,23 @@ class Identity(msgspec.Struct, frozen=True):
         return context
 
 
+def _public_text(key: Ed25519PrivateKey) -> str:
+    raw = key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)
+    return base64.b64encode(raw).decode()
+
+
+def peer_entry(directory: str, *, listens: bool) -> dict[str, str]:
+    """Return what others write about this hub in their hub.toml: its ``key``, and its ``certificate`` if it listens.
+
+    Raises: as `load_identity`.
+    """
+    # No certificate is made before it is needed: it would not fit a key that is provisioned later.
+    entry = {"key": _public_text(_load_key(directory))}
+    if listens:
+        entry["certificate"] = base64.b64encode(load_identity(directory).certificate).decode()
+    return entry
+
+
 def load_identity(directory: str) -> Identity:
     """Read the identity in ``directory``, or create it.
 
@@ -54,6 +70,16 @@ def load_identity(directory: str) -> Identity:
         OSError: it cannot be written, or others can read it.
         ValueError: the file holds no key.
     """
+    key = _load_key(directory)
+    certificate_path = os.path.join(directory, CERTIFICATE_FILE)
+    if not os.path.exists(certificate_path):
+        files.write(certificate_path, _certificate(key).public_bytes(serialization.Encoding.PEM), 0o600)
+    with open(certificate_path, "rb") as file:
+        certificate = x509.load_pem_x509_certificate(file.read()).public_bytes(serialization.Encoding.DER)
+    return Identity(key, certificate, directory)
+
+
+def _load_key(directory: str) -> Ed25519PrivateKey:
     path = os.path.join(directory, KEY_FILE)
     if not os.path.exists(path):
         form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
@@ -64,12 +90,7 @@ def load_identity(directory: str) -> Identity:
         key = serialization.load_pem_private_key(file.read(), None)
     if not isinstance(key, Ed25519PrivateKey):
         raise ValueError(f"{path} holds no Ed25519 key")
-    certificate_path = os.path.join(directory, CERTIFICATE_FILE)
-    if not os.path.exists(certificate_path):
-        files.write(certificate_path, _certificate(key).public_bytes(serialization.Encoding.PEM), 0o600)
-    with open(certificate_path, "rb") as file:
-        certificate = x509.load_pem_x509_certificate(file.read()).public_bytes(serialization.Encoding.DER)
-    return Identity(key, certificate, directory)
+    return key
 
 
 def public_key(text: str) -> Ed25519PublicKey:

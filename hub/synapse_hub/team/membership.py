@@ -227,13 +227,13 @@ class Membership:
 
     def unread_change(self) -> str:
         """Say how ``hub.toml`` differs from what this hub has read; '' if it does not. Reads the disk."""
-        if not self._directory or self.problem:
+        if not self._directory:
             return ""
         try:
-            if hub_config.read(self._directory) == self._as_read:
+            if hub_config.read(self._directory) == self._as_read and not self.problem:
                 return ""
         except hub_config.HubFileBroken as error:
-            return f"the hub's next start will fail to read {error}"
+            return "" if str(error) == self.problem else f"the hub's next start will fail to read {error}"
         return f"{self._directory}/{hub_config.NAME} has changed since the hub read it, so the change is not in effect"
 
     def change(self, file: HubFile) -> None:

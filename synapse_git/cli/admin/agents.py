@@ -8,7 +8,7 @@ from synapse_git.agents import waiting_hooks
 from synapse_git.agents.programs import PROGRAMS
 from synapse_git.cli.admin.install import check_it_stays
 from synapse_git.cli.common import output
-from synapse_git.cli.common.agent_setup import title
+from synapse_git.cli.common.agent_setup import describe_installation, title
 from synapse_git.cli.common.command import Group
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import setup_scope
@@ -42,15 +42,15 @@ _user = click.option(
 def install(context: Context, which: tuple[str, ...], place: str | None) -> None:
     """Add the guard's hooks to coding agents.
 
-    The hooks refuse edits to files that others have claimed. Editing a free file claims it. The rest of the
-    configuration stays as it is.
+    The hooks refuse edits to files that others have reserved with `claim`. An edit protects only its own lines. The
+    rest of the configuration stays as it is.
 
     \b
       synapse-git agents install claude         # for you, in this checkout
       synapse-git agents install claude --user  # wherever the guard is installed; see also: setup
     """
     check_it_stays(context.env)
-    _change(context, "install", which, place, "hooks installed")
+    _change(context, "install", which, place)
     here = context.checkout_if_any
     if here and not here.installed() and not setup_scope.is_set_up(context.env):
         output.message("note: edits are not checked here until you set up the repository: synapse-git install")
@@ -62,7 +62,7 @@ def install(context: Context, which: tuple[str, ...], place: str | None) -> None
 @_user
 def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> None:
     """Remove the guard's hooks from coding agents. The rest of the configuration stays as it is."""
-    _change(context, "uninstall", which, place, "hooks removed")
+    _change(context, "uninstall", which, place)
     if place == "user":
         setup_scope.leave_out_agents(context.env, which)
     if any(PROGRAMS[name].waits_after for name in which):
@@ -70,11 +70,14 @@ def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> No
         waiting_hooks.dismiss(context.hub, [here.root] if here else None)
 
 
-def _change(context: Context, verb: str, which: tuple[str, ...], place: str | None, done: str) -> None:
+def _change(context: Context, verb: str, which: tuple[str, ...], place: str | None) -> None:
     found, lines = act(verb, which, place or "checkout", context.directory, context.env), []
     for one in found:
         copy = f"; backup: {one['copy']}" if one["copy"] else ""
-        result = done if one["changed"] else "the configuration is unchanged"
+        if verb == "install" and (one["changed"] or one["state"] != "installed"):
+            result = describe_installation(one)
+        else:
+            result = "hooks removed" if one["changed"] else "the configuration is unchanged"
         lines.append(f"{title(one['name'])}: {result} ({one['file']}{copy})")
         lines += [f"  {note}"] if (note := one.get("note")) else []
     context.answer({"agents": found}, "\n".join(lines))

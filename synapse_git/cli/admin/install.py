@@ -20,6 +20,7 @@ from synapse_git.cli.common import agent_setup, output, worktree_setup
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
+from synapse_git.history.storage.own_directories import JJ
 from synapse_git.repo import checkout, checkout_ids, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
@@ -48,7 +49,10 @@ def install(context: Context, strict: bool) -> None:
         name = agent_names.checked(name, "--agent", context.env)
     report = guard_repository(context, here, strict=strict, agent=name)
     done = "installed" if report["changed"] else "already installed"
-    lines = [f"{done} in {places(here, report)}: commits are checked against the unfinished work of others"]
+    unchecked = unchecked_tools(here)
+    commits = "Git's commits" if unchecked else "commits"
+    lines = [f"{done} in {places(here, report)}: {commits} are checked against the unfinished work of others"]
+    lines += [f"note: {note}" for note in unchecked]
     if chained := report.get("chained"):
         lines.append(f"hooks that were here keep running: {', '.join(map(os.path.basename, chained))}")
     lines += stranded_hooks(report)
@@ -122,6 +126,13 @@ def stranded_hooks(report: Mapping[str, Any]) -> list[str]:
         f"note: another tool's hook no longer runs. Install it again, or move it: {repo_paths.show(path)}"
         for path in report["stranded"]
     ]
+
+
+def unchecked_tools(here: Checkout) -> list[str]:
+    """A line for each program that shares this checkout, and commits without Git's hooks."""
+    if not os.path.isdir(f"{here.outer.root}/{JJ}"):
+        return []
+    return ["jj's commits are not checked: it runs no Git hooks, and takes everybody's uncommitted work"]
 
 
 def other_sides(here: Checkout) -> list[str]:

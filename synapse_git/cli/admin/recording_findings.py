@@ -96,7 +96,7 @@ def _failing_filter(context: Context, root: str, driver: str, complaint: str) ->
 def _cured_by_restart(context: Context, what: str) -> Finding:
     if hub_process.configured(context.hub):
         return Finding(False, what, "restart the hub that SYNAPSE_HUB names, with this shell's PATH")
-    return Finding(False, what, _RESTART, partial(hub.restart, context))
+    return Finding(False, what, _RESTART, partial(hub.restart_with_this_path, context))
 
 
 def _watcher(root: str, watch: Mapping[str, Any], *, has_agents: bool) -> Iterator[Finding]:

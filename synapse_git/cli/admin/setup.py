@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.cli.admin import help_files
 from synapse_git.cli.admin.install import check_it_stays
-from synapse_git.cli.common import confirmation, output
+from synapse_git.cli.common import agent_setup, confirmation, output
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import setup_scope
@@ -27,7 +27,8 @@ def setup(context: Context, yes: bool) -> int:
 
     It adds hooks to the settings of each coding agent that you have. From then on the guard is installed in a
     repository when an agent first works there. No tracked file is changed. Run it again after you install another
-    agent. It also installs the manual page, and completion for bash, zsh and fish.
+    agent. It also installs the manual page, and completion for bash, zsh and fish. The exit status is 1 if an agent's
+    settings keep the hooks from running.
 
     \b
       synapse-git setup            # once for your user
@@ -59,12 +60,17 @@ def setup(context: Context, yes: bool) -> int:
             lines.append(f"{name}: no hooks: {error}")
             continue
         installed.append(report)
-        lines.append(f"{name}: hooks {'installed' if report['changed'] else 'already installed'}")
+        if agent_setup.is_ignored(report):
+            failed.append({"name": name, "error": report["note"]})
+        lines.append(f"{name}: {agent_setup.describe_installation(report)}")
         lines += [f"  {report['note']}"] if report["note"] else []
     help_paths, told = _add_help(env)
     lines += told
     if installed:
         setup_scope.switch(env, on=True)
+    if failed:
+        lines.append(f"Not protected: {', '.join(one['name'] for one in failed)}. Fix that, and run this again.")
+    if len(failed) < len(names):
         lines.append("Start your agents as usual, and restart those that are running.")
         lines.append(f"To exclude a directory: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
     context.answer({"agents": installed, "failed": failed, "help_files": help_paths}, "\n".join(lines))

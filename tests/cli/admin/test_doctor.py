@@ -40,8 +40,17 @@ def test_all_is_well_in_a_guarded_repository(repo: Path, box: Box) -> None:
     assert ended.code == 0, ended.text
     assert f"was refused (tried in a scratch worktree of {repo})" in ended.out
     assert f"the hooks are in {repo}" in ended.out
+    assert "this clone is in no team" in ended.out
     assert ended.out.endswith("all is well\n")
     _clean(repo, box)
+
+
+def test_install_and_doctor_say_that_the_commits_of_jj_are_not_checked(box: Box) -> None:
+    box.cwd = box.init()
+    assert "jj" not in box.done("synapse-git", "install").replace(str(box.cwd), "")
+    box.write(".jj/.gitignore", "/*\n")
+    assert "jj's commits are not checked" in box.done("synapse-git", "install")
+    assert box.done("synapse-git", "doctor").endswith("nothing is broken, but jj's commits are not checked\n")
 
 
 def test_without_a_repository_a_scratch_one_is_used(box: Box) -> None:
@@ -139,7 +148,7 @@ def test_a_hub_that_hangs_is_to_be_stopped(repo: Path, box: Box) -> None:
     told = box.synapse("doctor")
     os.kill(pid, signal.SIGCONT)
     assert told.code == 1
-    assert f"synapse-git hub stop && synapse-git hub start    This kills the hung hub (pid {pid})" in told.out
+    assert f"synapse-git hub restart    This kills the hung hub (pid {pid})" in told.out
 
 
 def test_no_hub_is_the_first_thing_to_mend(alone: Box) -> None:

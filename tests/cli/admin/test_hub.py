@@ -1,4 +1,4 @@
-"""hub start, stop, status and run."""
+"""hub start, stop, restart, status and run."""
 
 from __future__ import annotations
 
@@ -84,9 +84,22 @@ def test_stop_works_although_the_socket_is_open_to_others(box: Box) -> None:
     Path(found["socket"]).chmod(0o666)
     ended = box.synapse("status")
     assert ended.code == 3
-    assert "synapse-git hub stop" in ended.err
+    assert "synapse-git hub restart" in ended.err
     assert box.synapse("hub", "stop").code == 0
     assert box.synapse("status").code == 0
+
+
+def test_restart_starts_a_hub_or_replaces_it_and_keeps_the_claims(box: Box) -> None:
+    """Also one whose socket must not be used. A hub that SYNAPSE_HUB names is left alone."""
+    first = box.synapse("hub", "restart", "--json").json()
+    box.cwd = box.init()
+    box.done("synapse-git", "claim", "-t", "t", "src", agent="ana")
+    assert box.synapse("hub", "restart", env={"SYNAPSE_HUB": first["socket"]}).code == 2
+    assert box.hub_pid() == first["pid"]
+    Path(first["socket"]).chmod(0o666)
+    box.done("synapse-git", "hub", "restart")
+    assert box.hub_pid() not in (0, first["pid"])
+    assert [claim["task_id"] for claim in box.synapse("status", "--json").json()["claims"]] == ["t"]
 
 
 def test_stop_ends_a_hub_that_hangs(box: Box) -> None:

@@ -55,6 +55,20 @@ def test_the_service_takes_over_from_a_hub_that_runs(managed: Box) -> None:
     assert [line.split()[1] for line in _asked(managed)] == ["disable", "daemon-reload", "enable", "restart"]
 
 
+def test_restart_restarts_the_service_and_leaves_its_unit_alone(managed: Box) -> None:
+    """Where systemd cannot be reached, a hub runs afterwards all the same."""
+    managed.done("synapse-git", "hub", "install-service")
+    _unit(managed).write_text(edited := _unit(managed).read_text() + "# mine\n")
+    before, asked = managed.hub_pid(), _asked(managed)
+    assert managed.synapse("hub", "restart").err == ""
+    assert _asked(managed) == [*asked, "--user restart synapse-git.service"]
+    assert managed.hub_pid() not in (0, before) and _unit(managed).read_text() == edited
+
+    managed.write("bin/systemctl", "#!/bin/sh\necho 'Failed to connect to bus' >&2\nexit 1\n")
+    ended = managed.synapse("hub", "restart")
+    assert ended.code == 0 and "outside its service" in ended.err and managed.hub_pid()
+
+
 @long_only
 def test_installing_again_leaves_the_same(managed: Box) -> None:
     """The same unit, with a hub that runs and knows what was claimed."""

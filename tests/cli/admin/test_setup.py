@@ -42,6 +42,33 @@ def test_setup_asks_first_and_needs_an_agent(box):
     assert not setup_scope.is_set_up(box.env) and not os.listdir(box.home / ".gemini")
 
 
+@pytest.mark.parametrize(
+    ("file", "text", "env", "reason"),
+    [
+        (".claude/settings.json", '{"disableAllHooks": true}', {}, "disableAllHooks is true"),
+        (".claude/settings.json", '{"model": "x" // mine\n}', {}, "not plain JSON"),
+        (".claude/settings.json", '{"model": "x",}', {}, "not plain JSON"),
+        (".claude/settings.json", "{}", {"CLAUDE_CODE_SIMPLE": "1"}, "CLAUDE_CODE_SIMPLE is set"),
+        (".gemini/settings.json", '{"hooksConfig": {"enabled": false}}', {}, "hooksConfig.enabled is false"),
+        (".codex/config.toml", "[features]\nhooks = false\n", {}, "features.hooks is false"),
+    ],
+)
+def test_setup_fails_for_settings_that_keep_the_hooks_from_running(box, file, text, env, reason):
+    box.write(file, text, cwd=box.home)
+    ended = box.synapse("setup", "--yes", cwd=box.home, env=env)
+    assert ended.code == 1 and reason in ended.out and "NOT protected" in ended.out
+    assert "hooks installed" not in ended.out and "as usual" not in ended.out
+    (failure,) = box.synapse("setup", "--yes", "--json", cwd=box.home, env=env).json()["failed"]
+    assert reason in failure["error"]
+    assert "NOT protected" in box.synapse("agents", "install", failure["name"], "--user", cwd=box.home, env=env).out
+
+
+def test_setup_succeeds_for_hooks_that_wait_for_trust_and_says_that_they_do_not_run_yet(box):
+    (box.home / ".codex").mkdir()
+    told = box.done("synapse-git", "setup", "--yes", cwd=box.home)
+    assert "codex: hooks installed, but they do not run yet" in told and "/hooks" in told
+
+
 def test_setup_adds_the_manual_and_completion_and_uninstall_all_removes_them(box):
     share = box.home / ".local/share"
     (box.home / ".claude").mkdir()

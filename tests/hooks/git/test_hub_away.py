@@ -92,7 +92,7 @@ def test_a_hub_that_hangs_is_waited_for_once(held: Box) -> None:
     """The commit is refused in time, with what to do. Where it may go in, its later hooks wait no more."""
     with _stopped(held.hub_pid()):
         ended = _commit(held)
-        assert ended.code == 1 and "synapse-git hub stop" in ended.err
+        assert ended.code == 1 and "synapse-git hub restart" in ended.err
         assert len(_questions(held)) == 1
         held.done(*WARN)
         act(held, "install", strict=True)
@@ -112,7 +112,7 @@ def test_in_every_shell_the_wait_for_a_hub_that_hangs_ends(held, shell):
     run_hook_by(held, shell)
     with _stopped(held.hub_pid()):
         ended = _commit(held)
-        assert ended.code == 1 and "synapse-git hub stop" in ended.err
+        assert ended.code == 1 and "synapse-git hub restart" in ended.err
         assert len(_questions(held)) == 1
 
 

@@ -1,5 +1,6 @@
 """hub.toml as people save it, and as other releases write it."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,33 @@ def test_a_file_as_editors_save_it_reads_like_a_clean_one(tmp_path, saved, clean
     assert hub_config.read(str(tmp_path)) == found
     if "#" in saved:
         assert (tmp_path / "hub.toml.before").read_bytes() == saved.encode()
+
+
+TEAM = 'id = "a"\n[namespaces."acme/api"]\nowner = "a"\n'
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (TEAM + 'members = "b"', 'members in [namespaces."acme/api"] must be a list of names, such as ["laptop"]'),
+        (TEAM + 'edits = "never"', 'edits in [namespaces."acme/api"] must be "warn" or "lock"'),
+        (TEAM + "member = []", '`member` in [namespaces."acme/api"] is unknown. The entries there are: owner, '),
+        (TEAM + 'listen = "a:1"', 'listen is in [namespaces."acme/api"], but belongs above the first heading'),
+        (TEAM + "[peers.b]\nkey = 1", 'key in [peers."b"] must be a string'),
+        (TEAM + "[peers.b]", '[peers."b"] needs the line key = '),
+        (TEAM + '[peers]\nb = "key"', '[peers."b"] must be a heading'),
+        ('peers = ["b"]', "peers in the top of the file must be a table for each peer"),
+    ],
+)
+def test_a_wrong_entry_is_named_with_its_team_or_peer_and_its_form(text, said):
+    with pytest.raises(ValueError, match=re.escape(said)):
+        hub_config.parse(text)
+
+
+def test_a_malformed_key_or_certificate_is_a_fault_but_the_file_stays_valid():
+    file = hub_config.parse(TEAM + '[peers.b]\nkey = "AAAA"\nurl = "https://b:1"\ncertificate = "AAAA"')
+    key, certificate = hub_config.peer_faults(file)
+    assert key.startswith('the key in [peers."b"]') and certificate.startswith('the certificate in [peers."b"]')
 
 
 def test_a_file_of_a_newer_format_is_refused_and_left_alone(box):

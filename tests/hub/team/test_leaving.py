@@ -67,7 +67,7 @@ def test_no_change_of_the_team_overwrites_a_broken_file(team: tuple[Host, Host],
         for words in commands:
             refused = host.synapse("team", *words)
             assert refused.code != 0 and "Fix the file" in refused.err, refused.text
-            assert "synapse-git hub stop && synapse-git hub start" in refused.err
+            assert "synapse-git hub restart" in refused.err
         assert join(b, url, token).code != 0
         assert file.read_text() == sound + "[[["
         file.write_text(sound)

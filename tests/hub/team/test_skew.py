@@ -131,7 +131,7 @@ def test_inv_ck_2_an_owner_that_started_on_a_wrong_clock_says_what_to_do(timed: 
     until(lambda: reason(b, "claim", "src") == "EXPIRED", PROMPTLY_S)
     owners.set(0.0)
     assert reason(b, "claim", "src") == "EXPIRED"
-    assert "synapse-git hub stop" in b.synapse("claim", "src", agent="b").text
+    assert "synapse-git hub restart" in b.synapse("claim", "src", agent="b").text
     owners.restart()
     until(lambda: reason(b, "claim", "src", "-t", "login") == "", PROMPTLY_S)
 

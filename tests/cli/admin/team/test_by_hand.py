@@ -1,0 +1,101 @@
+"""A team whose hub.toml is written by hand: the README's example, and what the commands say about mistakes."""
+
+import re
+from pathlib import Path
+
+from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin
+
+README = Path(__file__).resolve().parents[4] / "README.md"
+REMOTE = "git@example.com:acme/api.git"
+OWNED = f'id = "server"\n[namespaces."{NAMESPACE}"]\nowner = "server"\nremotes = ["{REMOTE}"]\n'
+
+
+def readme_example():
+    return """id = "server"              # this machine's name
+listen = "0.0.0.0:8731"
+
+[namespaces."acme/api"]    # a team
+owner = "server"
+remotes = ["git@example.com:acme/api.git"]
+"""
+
+
+def save(host, text):
+    host.write("hub.toml", text, cwd=host.state)
+
+
+def clone(host, upstream):
+    host.clone(upstream)
+    host.done("git", "remote", "set-url", "origin", REMOTE)
+
+
+def printed(host, name):
+    return re.search(rf"^{name} (\S+)$", host.done("synapse-git", "hub", "status"), re.MULTILINE)[1]
+
+
+def test_the_readmes_configuration_makes_a_team_that_others_can_join(box, tmp_path):
+    upstream = origin(box)
+    with Host(tmp_path, "server") as server, Host(tmp_path, "laptop") as laptop:
+        clone(server, upstream)
+        clone(laptop, upstream)
+        save(server, re.sub(r'listen = "[^"]*"', 'listen = "127.0.0.1:0"', readme_example()))
+        assert server.synapse("hub", "restart").err == ""
+        assert join(laptop, *invite(server)).code == 0
+        server.done("synapse-git", "claim", "src/a.py", agent="ana")
+        assert "SCOPE_CONFLICT" in laptop.synapse("claim", "src/a.py", agent="ben").err
+        assert f"this clone is in the team {NAMESPACE}, which server owns" in laptop.done("synapse-git", "doctor")
+
+
+def test_what_hub_status_prints_is_enough_to_write_a_team_and_a_cut_key_is_named(box, tmp_path):
+    upstream, address = origin(box), f"127.0.0.1:{free_port()}"
+    with Host(tmp_path, "server") as server, Host(tmp_path, "laptop") as laptop:
+        clone(server, upstream)
+        clone(laptop, upstream)
+        key = printed(laptop, "key")
+        owners = f'listen = "{address}"\n{OWNED}members = ["laptop"]\n[peers.laptop]\nkey = "{key}"\n'
+        save(server, owners.replace(key, key[4:]))
+        assert 'the key in [peers."laptop"]' in server.synapse("hub", "restart").err
+        assert 'the key in [peers."laptop"]' in server.done("synapse-git", "team", "status")
+        diagnosis = server.synapse("doctor")
+        assert diagnosis.code == 1 and 'WRONG the key in [peers."laptop"]' in diagnosis.out
+        server.done("synapse-git", "claim", "src/a.py", agent="ana")  # the hub works all the same
+
+        save(server, owners)
+        server.done("synapse-git", "hub", "restart")
+        entries = "".join(f'{name} = "{printed(server, name)}"\n' for name in ("key", "certificate"))
+        members = OWNED.replace('id = "server"', 'id = "laptop"')
+        save(laptop, f'{members}[peers.server]\nurl = "https://{address}"\n{entries}')
+        assert laptop.synapse("hub", "restart").err == ""
+        assert "SCOPE_CONFLICT" in laptop.synapse("claim", "src/a.py", agent="ben").err
+
+
+def test_an_edit_is_mentioned_until_the_hub_reads_it_and_a_broken_one_stops_no_working_hub(box):
+    box.done("synapse-git", "hub", "start")
+    working = box.hub_pid()
+    save(box, OWNED)
+    assert "has changed since the hub read it" in box.done("synapse-git", "team", "status")
+
+    save(box, OWNED + 'members = "laptop"')
+    refused = box.synapse("hub", "restart")
+    assert refused.code == 4 and f'members in [namespaces."{NAMESPACE}"]' in refused.err
+    assert box.hub_pid() == working
+
+    box.stop_hub()
+    assert box.synapse("hub", "restart").code == 1 and box.hub_pid()
+    save(box, OWNED)
+    assert "has changed since the hub read it" in box.synapse("team", "status").out
+    box.done("synapse-git", "hub", "restart")
+    assert "has changed" not in box.done("synapse-git", "team", "status")
+
+
+def test_doctor_says_that_a_clone_matches_no_team_and_its_advice_adds_it(box):
+    box.cwd = box.init()
+    box.done("git", "remote", "add", "origin", "https://me:secret@example.com/acme/apy.git")
+    box.done("synapse-git", "install")
+    save(box, OWNED)
+    box.done("synapse-git", "hub", "restart")
+    told = box.done("synapse-git", "doctor")
+    assert f"this clone is in none of this machine's teams ({NAMESPACE})" in told
+    assert "acme/apy" in told and REMOTE in told and "secret" not in told and "all is well" not in told
+    box.done("sh", "-c", re.search("if it belongs to one: (.*)", told)[1])
+    assert f"this clone is in the team {NAMESPACE}" in box.done("synapse-git", "doctor")
