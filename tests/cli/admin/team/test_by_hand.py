@@ -1,23 +1,13 @@
-"""A team whose hub.toml is written by hand: the README's example, and what the commands say about mistakes."""
+"""A team whose hub.toml is written by hand: the documented example, and what the commands say about mistakes."""
 
 import re
 from pathlib import Path
 
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin
 
-README = Path(__file__).resolve().parents[4] / "README.md"
+PAGE = Path(__file__).resolve().parents[4] / "docs/reference/settings.md"
 REMOTE = "git@example.com:acme/api.git"
 OWNED = f'id = "server"\n[namespaces."{NAMESPACE}"]\nowner = "server"\nremotes = ["{REMOTE}"]\n'
-
-
-def readme_example():
-    return """id = "server"              # this machine's name
-listen = "0.0.0.0:8731"
-
-[namespaces."acme/api"]    # a team
-owner = "server"
-remotes = ["git@example.com:acme/api.git"]
-"""
 
 
 def save(host, text):
@@ -33,12 +23,14 @@ def printed(host, name):
     return re.search(rf"^{name} (\S+)$", host.done("synapse-git", "hub", "status"), re.MULTILINE)[1]
 
 
-def test_the_readmes_configuration_makes_a_team_that_others_can_join(box, tmp_path):
+def test_the_documented_configuration_makes_a_team_that_others_can_join(box, tmp_path):
+    blocks = re.findall(r"```toml\n(.*?)```", PAGE.read_text(), re.DOTALL)
+    (example,) = [block for block in blocks if "[namespaces." in block]
     upstream = origin(box)
     with Host(tmp_path, "server") as server, Host(tmp_path, "laptop") as laptop:
         clone(server, upstream)
         clone(laptop, upstream)
-        save(server, re.sub(r'listen = "[^"]*"', 'listen = "127.0.0.1:0"', readme_example()))
+        save(server, re.sub(r'listen = "[^"]*"', 'listen = "127.0.0.1:0"', example))
         assert server.synapse("hub", "restart").err == ""
         assert join(laptop, *invite(server)).code == 0
         server.done("synapse-git", "claim", "src/a.py", agent="ana")
