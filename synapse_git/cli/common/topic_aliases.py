@@ -51,6 +51,10 @@ SECTIONS = {
         "live-in-the-terminal": "how-to/see the-live-view",
         "on-your-teams-other-machines": "how-to/see",
     },
+    "how-to/share": {
+        "shared-imports-and-renames": "how-to/share work-that-builds-on-another-agents",
+        "moved-code": "how-to/share work-that-builds-on-another-agents",
+    },
     "how-to/team": {
         "hear-of-conflicts": "how-to/conflicts",
         "when-a-machine-is-removed-or-the-team-ends": "how-to/team leave-a-team-or-remove-a-machine",
