@@ -119,13 +119,12 @@ class Checkout:
         """Read `tree` and `namespace` only until they exist. For an object that lives no longer than one request."""
         self._known_ids = {}
 
-    def inside(self, superproject: Checkout) -> Checkout:
-        """This checkout as the submodule it is of ``superproject``."""
+    def inside(self, superproject: Checkout) -> None:
+        """Mark this checkout as a submodule of ``superproject``."""
         inner = os.path.relpath(os.path.realpath(self.root), os.path.realpath(superproject.root))
         self.prefix = _join(superproject.prefix, _as_git(inner))
         self.outer = superproject.outer
         self.take_outer_settings(self.settings)
-        return self
 
     def take_outer_settings(self, own: Mapping[str, str]) -> None:
         """Give a submodule the settings of ``outer``, except those for landing, which come from ``own``."""

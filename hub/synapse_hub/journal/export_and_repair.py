@@ -364,10 +364,9 @@ def _back_up(directory: str) -> str:
     return kept
 
 
-def put_aside(directory: str) -> str:
-    """Back up the journal in ``directory`` and delete it. Returns the backup's path. Raises: NewerFormat."""
+def put_aside(directory: str) -> None:
+    """Back up the journal in ``directory`` and delete it. Raises: NewerFormat."""
     check_format(os.path.join(directory, "journal.db"))
-    kept = _back_up(directory)
+    _back_up(directory)
     _remove(os.path.join(directory, "journal.db"))
     files.remove(os.path.join(directory, "journal.mark"))
-    return kept

@@ -6,7 +6,7 @@ Nothing records who has built on whom. Commits of groups of agents are planned i
 from __future__ import annotations
 
 import copy
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
@@ -32,14 +32,13 @@ class Order(NamedTuple):
 class Trials:
     """Plans the commits around one request, each once. Make a new one when the work has changed.
 
-    ``ignored``: the reasons that tie nothing. ``known``: the plan of ``request``, if the caller has it.
+    ``known``: the plan of ``request``, if the caller has it.
     Methods may raise `CheckoutError`.
     """
 
-    def __init__(self, work: Work, request: Request, ignored: Collection[str] = (), known: Plan | None = None) -> None:
+    def __init__(self, work: Work, request: Request, known: Plan | None = None) -> None:
         self._work = work
         self._request = request
-        self._ignored = ignored
         self._plans: dict[frozenset[str], Plan] = {frozenset(request.writers): known} if known else {}
 
     def order(self) -> Order | None:
@@ -75,8 +74,7 @@ class Trials:
         key = frozenset(writers)
         if key not in self._plans:
             request = self._request if key == set(self._request.writers) else Request(writers)
-            plan = tied_doubts.plan(self._as_seen_by(writers), request)
-            self._plans[key] = plan._replace(ties=[tie for tie in plan.ties if tie.reason not in self._ignored])
+            self._plans[key] = tied_doubts.plan(self._as_seen_by(writers), request)
         return self._plans[key]
 
     def _corrected_agents(self, plan: Plan) -> Writers:

@@ -29,8 +29,8 @@ def likeness(old: Iterable[bytes], new: Iterable[bytes], *, may_grow: bool = Tru
     return share if share >= _MIN_SHARE else 0.0
 
 
-def is_same(old: Iterable[bytes], new: Iterable[bytes], *, may_grow: bool = True) -> bool:
-    return likeness(old, new, may_grow=may_grow) > 0
+def is_same(old: Iterable[bytes], new: Iterable[bytes]) -> bool:
+    return likeness(old, new) > 0
 
 
 def has_part(old: Iterable[bytes], new: Iterable[bytes]) -> bool:

@@ -14,7 +14,7 @@ def test_half_of_the_lines_with_words_are_enough_in_any_layout():
 def test_a_file_that_has_more_than_doubled_is_another_one_to_git():
     grown = [*OLD, *(b"more %d\n" % number for number in range(5))]
     assert same_file.is_same(OLD, grown)
-    assert not same_file.is_same(OLD, grown, may_grow=False)
+    assert same_file.likeness(OLD, grown, may_grow=False) == 0
 
 
 def test_matches_are_ranked_by_their_lines_and_then_by_their_names():
