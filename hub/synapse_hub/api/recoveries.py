@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git.base import repo_paths
+from synapse_git.base import os_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.history.recording.losses import pending_recoveries
@@ -39,14 +38,14 @@ class RecoveriesBody(Body, frozen=True, kw_only=True):
 async def announce(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/recoveries``: `{}`. Without files, it withdraws all that was announced."""
     body = await requests.read(request, RecoveriesBody)
-    watched = host.undoing.histories.watching(_decoded(body.root))
+    watched = host.undoing.histories.watching(os_paths.from_wire(body.root))
     if watched is None:
         raise Rejected("INVALID_REQUEST", "root must be the absolute path of a checkout that the hub records")
     files = []
     for file in body.files:
         if not all(entry in _ENTRY_IDS for entry in file.entries):
             raise Rejected("INVALID_REQUEST", "entries must be ids in the edit history")
-        files.append(PendingRecovery(_decoded(file.path), file.blob, file.entries))
+        files.append(PendingRecovery(os_paths.from_wire(file.path), file.blob, file.entries))
     try:
         if files:
             await in_own_thread(_save_confirmed, watched.recorder.store, watched.recorder.id, files)
@@ -64,7 +63,3 @@ def _save_confirmed(store: Store, worktree: int, files: Sequence[PendingRecovery
     root = store.root_of(worktree)
     archive = recover.Archive(store, checkout.shared(checkout.at(root)))
     pending_recoveries.save(store, confirming.confirmed(archive, root, files))
-
-
-def _decoded(path: WirePath) -> str:
-    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(path)))

@@ -7,7 +7,7 @@ import os
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git.base import repo_paths
+from synapse_git.base import os_paths, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.undo import request as undo_request
@@ -35,7 +35,7 @@ class SplitBody(Body, frozen=True, kw_only=True):
 async def ask(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/split``: `{moved, left, unstaged}`, each a list of paths."""
     body = await requests.read(request, SplitBody)
-    roots = [os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(root))) for root in (body.root, body.worktree)]
+    roots = [os_paths.from_wire(root) for root in (body.root, body.worktree)]
     if not all(os.path.isabs(root) and "\0" not in root for root in roots) or not body.writer:
         raise Rejected("INVALID_REQUEST", "root and worktree must be absolute paths, and writer a name")
     asked = undo_request.Request(body.writer, body.agent, ignores_names=body.force)

@@ -9,7 +9,7 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
-from synapse_git.base import repo_paths
+from synapse_git.base import os_paths, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.undo import request as undo_request
@@ -156,7 +156,7 @@ def _paths(given: tuple[WirePath, ...]) -> list[str]:
 
 
 def _root(given: WirePath) -> str:
-    root = os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(given)))
+    root = os_paths.from_wire(given)
     if not os.path.isabs(root) or "\0" in root:
         raise Rejected("INVALID_REQUEST", "root must be an absolute path")
     return root

@@ -10,7 +10,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from contextlib import closing, suppress
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files, os_paths
 from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import location
@@ -114,4 +114,4 @@ class RemovedWorktrees:
 
 
 def _root(entry: WorktreeRegistered) -> str:
-    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(entry.root)))
+    return os_paths.from_wire(entry.root)

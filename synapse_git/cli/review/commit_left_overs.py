@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 
 from synapse_git.agents import ended_holders
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import os_paths, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit import prerequisites
@@ -106,7 +105,7 @@ def _earlier_sessions(context: Context, work: Work) -> list[str]:
 
 def _adopt(context: Context, work: Work, name: str, pathspecs: Sequence[str]) -> None:
     body = {
-        "root": repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(work.tree.root))),
+        "root": os_paths.to_wire(work.tree.root),
         "writer": name,
         "agent": work_access.acting_agent(context),
         "to": "",

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
-from synapse_git.base import repo_paths
+from synapse_git.base import os_paths, repo_paths
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.undo.request import (
@@ -73,7 +73,7 @@ class UndoCall(NamedTuple):
 
     def post(self, route: str, body: Mapping[str, object]) -> dict[str, Any]:
         """Call a route that writes files in the checkout."""
-        root = repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(self.work.tree.root)))
+        root = os_paths.to_wire(self.work.tree.root)
         try:
             return self._send(route, {"root": root, **body})
         except HubUnreachable:

@@ -14,7 +14,7 @@ from synapse_git.agents import agent_names, agent_states, pending_calls
 from synapse_git.agents.agent_states import AgentStates
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.agents.pending_calls import PendingCall
-from synapse_git.base import layout, repo_paths
+from synapse_git.base import layout, os_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.changes.work import summary as work_summary
 from synapse_git.changes.work.summary import Summary
@@ -94,7 +94,7 @@ class DetailReader:
     def read(self, entries: Iterable[WorktreeRegistered], *, at_once: bool) -> Details:
         """``at_once``: also read what was read a moment ago."""
         person = agent_names.person(self._env)
-        locations = {entry.worktree: Location(_root(entry), entry.repository) for entry in entries}
+        locations = {entry.worktree: Location(os_paths.from_wire(entry.root), entry.repository) for entry in entries}
         repositories = {place.repository for place in locations.values()} - {""}
         branches = self._branches.get(
             {repository: _branches(repository) for repository in repositories}, at_once=at_once
@@ -177,7 +177,3 @@ def _loss(loss: losses.Loss) -> Loss:
         total=len(loss.paths),
         fix=loss.way_back(),
     )
-
-
-def _root(entry: WorktreeRegistered) -> str:
-    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(entry.root)))

@@ -1,0 +1,16 @@
+"""Convert between paths as `os` takes them, in the locale's encoding, and paths in JSON."""
+
+from __future__ import annotations
+
+import os
+
+from synapse_git.base import repo_paths
+
+
+def to_wire(path: str) -> repo_paths.WirePath:
+    return repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(path)))
+
+
+def from_wire(path: repo_paths.WirePath) -> str:
+    """Raises: InvalidScope, as `repo_paths.from_wire` does."""
+    return os.fsdecode(repo_paths.to_bytes(repo_paths.from_wire(path)))
