@@ -11,7 +11,7 @@ from synapse_git.changes.work.checkout_work import Work
 from synapse_git.history.lines import extractions
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_order import overlap
-from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY
 
 
@@ -57,7 +57,7 @@ def _replaced_by_call(cut: Cut, block: range, cuts: Sequence[Cut]) -> Iterator[T
             originals.append(line.text)
     if not originals or any(map(extractions.is_definition, originals)):
         return
-    in_head = [line.text for line in lines if not line.added_by]
+    in_head = head_texts(lines)
     for name in extractions.new_calls(in_head, (line.text for line in lines if not line.removed_by)):
         for line in _added_to(name, cuts):
             if fingerprint(line.text) not in neighbours and extractions.is_reworded(line.text, originals):

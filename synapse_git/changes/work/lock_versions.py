@@ -16,7 +16,7 @@ from synapse_git.changes.work.other_files import OtherFile, OtherFiles
 from synapse_git.changes.work.separation import Selection
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_order import overlap
-from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writer, Writers
 from synapse_git.history.storage.records import Copy, Entry, EntryKind, FileState
 from synapse_git.history.storage.store import Store
@@ -44,7 +44,7 @@ class LockVersions(NamedTuple):
         later = list(takewhile(lambda entry: _are_among([entry.writer], others), entries))
         if not later or any(chosen(entry.writer) for entry in later) or not self._are_installs(path, later, others):
             return None
-        head = [line.text for line in lines if not line.added_by]
+        head = head_texts(lines)
         earlier = self._since_head(entries[len(later) :], state, head)
         left = self._before(later[-1], state)
         if not earlier or left is None or self._has_lost_a_declaration(path, chosen, since=earlier[0].at):

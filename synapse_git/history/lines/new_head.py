@@ -18,7 +18,7 @@ from synapse_git.history.lines import (
     line_renames,
 )
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
-from synapse_git.history.lines.line_owners import FRESH, Line
+from synapse_git.history.lines.line_owners import FRESH, Line, head_texts
 from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writers
 
@@ -35,7 +35,7 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     unchanged = [line.text for line in lines if not line_owners.is_changed(line)]
     layouts = _layouts_left_out(lines, head)
     attempts = []
-    for old_texts in (_head_of(lines), unchanged):
+    for old_texts in (head_texts(lines), unchanged):
         gained = Counter(map(fingerprint, head)) - Counter(map(fingerprint, old_texts))
         restated = import_owners.by_way_of(_with_touch_ups_left_out(lines, gained, layouts), head, is_head=True)
         if restated != lines and (result := _by_writers(restated, head)) is not None:
@@ -61,7 +61,7 @@ def _by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | No
                 taken[index - 1] = lines[index - 1]._replace(removed_by=lines[index].removed_by)
         if line_owners.with_only(taken, committed.__contains__) == head:
             result = _after_commit(taken, committed)
-            if _head_of(result) == head:  # not if the last line has got a line end
+            if head_texts(result) == head:  # not if the last line has got a line end
                 return result
     return None
 
@@ -75,7 +75,7 @@ def _layouts_left_out(lines: Sequence[Line], head: Sequence[bytes]) -> set[Touch
     if not by_writers:
         return set()
     in_head = _without_endings(head)
-    gained = _without_endings(text for hunk in line_matching.hunks(_head_of(lines), head) for text in hunk.new)
+    gained = _without_endings(text for hunk in line_matching.hunks(head_texts(lines), head) for text in hunk.new)
 
     def is_evident(touch_up: TouchUp) -> bool:
         before, after = _without_endings(touch_up.before), _without_endings(touch_up.after)
@@ -124,7 +124,7 @@ def _groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
 def _closer_groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Writers]:
     """Each has one writer more than the last: the one whose changes explain most of the new HEAD."""
     unexplained = Counter(head)
-    unexplained.subtract(_head_of(lines))
+    unexplained.subtract(head_texts(lines))
     changes = defaultdict[Writers, Counter[bytes]](Counter)
     for line in filter(line_owners.is_changed, lines):
         changes[line.added_by][line.text] += 1
@@ -158,22 +158,18 @@ def _by_regions(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     """Make a new diff only between those unchanged lines between which HEAD has changed."""
     in_old_head = [index for index, line in enumerate(lines) if not line.added_by]
     bounds = []
-    for at_old, at_new in line_matching.equal_pairs(_head_of(lines), head):
+    for at_old, at_new in line_matching.equal_pairs(head_texts(lines), head):
         if not lines[in_old_head[at_old]].removed_by:
             bounds.append((in_old_head[at_old], at_new))
     result: list[Line] = []
     start = head_start = 0
     for end, head_end in (*bounds, (len(lines), len(head))):
         region, texts = lines[start:end], head[head_start:head_end]
-        if _head_of(region) != texts:
+        if head_texts(region) != texts:
             region = line_owners.diffed_against(region, texts)
         result += [*region, *lines[end : end + 1]]
         start, head_start = end + 1, head_end + 1
     return result
-
-
-def _head_of(lines: Sequence[Line]) -> list[bytes]:
-    return [line.text for line in lines if not line.added_by]
 
 
 def _unowned(lines: Sequence[Line]) -> int:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from synapse_git.history.lines import line_owners, same_file
 from synapse_git.history.lines.line_matching import fingerprint
-from synapse_git.history.lines.line_owners import FRESH, Line, Undone
+from synapse_git.history.lines.line_owners import FRESH, Undone, head_texts
 from synapse_git.history.lines.writers import YOU, Cause
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.drafts import Draft
@@ -99,7 +99,7 @@ def _follow_new_head(drafts: Sequence[Draft]) -> None:
         if not (removals := line_owners.removed_hunks(lines)):
             continue
         for target in arrived[:_MAX_CANDIDATES]:
-            if same_file.is_same(_in_head(lines), _in_head(target.owned.lines or ())):
+            if same_file.is_same(head_texts(lines), head_texts(target.owned.lines or ())):
                 target.returned += removals
                 # What is still removed under the new name is not lost.
                 _, removed = line_owners.fresh_change(target.owned.lines or ())
@@ -119,7 +119,3 @@ def _follow_back(drafts: Sequence[Draft]) -> None:
         for line in state.ownership.with_text(source.old.texts).lines or ():
             if line.removed_by:
                 target.returned.append(Undone(line.removed_by, removed=(fingerprint(line.text),)))
-
-
-def _in_head(lines: Sequence[Line]) -> list[bytes]:
-    return [line.text for line in lines if not line.added_by]

@@ -145,7 +145,7 @@ def _unimportant() -> Patterns:
 
 
 def _may_be_copied(full: str) -> bool:
-    return not databases.is_sidecar(full) and not _is_linked_worktree(full)
+    return not databases.is_sidecar(full) and not layout.is_linked_worktree(full)
 
 
 def _is_worth_naming(full: str) -> bool:
@@ -153,11 +153,7 @@ def _is_worth_naming(full: str) -> bool:
     if not os.path.isdir(full):
         return full.endswith((".so", ".dylib")) or not _is_small_file(full)
     places = [f"{full}/{name}" for name in os.listdir(full)]
-    return bool(places) and not any(map(_is_linked_worktree, [full, *places[:_SAMPLED_ENTRIES]]))
-
-
-def _is_linked_worktree(directory: str) -> bool:
-    return os.path.isfile(f"{directory}/.git") and os.path.exists(f"{layout.git_dir_of(directory)}/commondir")
+    return bool(places) and not any(map(layout.is_linked_worktree, [full, *places[:_SAMPLED_ENTRIES]]))
 
 
 def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:

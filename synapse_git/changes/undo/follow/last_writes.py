@@ -11,7 +11,7 @@ from synapse_git.changes.work import separation
 from synapse_git.changes.work.checkout_work import FileWork, Work
 from synapse_git.changes.work.separation import Strip
 from synapse_git.history.lines import line_matching
-from synapse_git.history.lines.line_owners import Line
+from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Copy, Entry, EntryKind
@@ -124,4 +124,4 @@ def _identity(copy: Copy) -> str:
 
 
 def _in_head(lines: Sequence[Line]) -> bytes:
-    return separation.join([line.text for line in lines if not line.added_by])
+    return separation.join(head_texts(lines))
