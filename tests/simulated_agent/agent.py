@@ -22,6 +22,7 @@ _numbers = count()
 _INTRODUCTION = re.compile(
     r"synapse-git: You are .* For when the user asks.*(\n(An ended session|So did|If asked).*)*\n?"
 )
+_FINISHING = re.compile(r"synapse-git: You are in a worktree. If your task includes a commit.*\n.*\n.*\n?")
 
 
 class SimulatedAgent:
@@ -34,6 +35,7 @@ class SimulatedAgent:
     ``env``: variables of its hooks and commands. ``batches``: a whole call ends with PostToolBatch.
     ``in_every_payload``: such as the id of the subagent that makes the calls.
     ``introductions``: each note about our commands that it has read. Every session gets one, so no outcome has them.
+    ``finishing_advice``: the same for the command that a session in a worktree is greeted with.
     """
 
     def __init__(
@@ -59,6 +61,7 @@ class SimulatedAgent:
         self._last_call = Outcome()
         self._unheard: list[str] = []
         self.introductions: list[str] = []
+        self.finishing_advice: list[str] = []
 
     @cached_property
     def name(self) -> str:
@@ -100,10 +103,11 @@ class SimulatedAgent:
             assert ended.code == 0, ended.text
             outcome = outcome.followed_by(answers.read(self.program, event, ended.out))
         assert not outcome.permitted or "--wait 2h" in payload["tool_input"]["command"], "only a wait is permitted"
-        if introduction := _INTRODUCTION.search(outcome.told):
-            self.introductions.append(introduction[0].strip())
-            rest = outcome.told.replace(introduction[0], "").strip()
-            outcome = replace(outcome, told=rest.removesuffix("Your edit was made."))
+        for pattern, greetings in ((_INTRODUCTION, self.introductions), (_FINISHING, self.finishing_advice)):
+            if greeting := pattern.search(outcome.told):
+                greetings.append(greeting[0].strip())
+                rest = outcome.told.replace(greeting[0], "").strip()
+                outcome = replace(outcome, told=rest.removesuffix("Your edit was made."))
         self._unheard += filter(None, (outcome.reason, outcome.told))
         return outcome
 

@@ -49,12 +49,6 @@ class Action(NamedTuple):
         return self.verb == "rebase" or (self.verb == "pull" and bool(self.step))
 
     @property
-    def switched_from(self) -> str:
-        """The branch or commit that a checkout left, '' for other actions."""
-        found = re.match(r"moving from (\S+) to ", self.detail) if self.verb == "checkout" else None
-        return found[1] if found else ""
-
-    @property
     def _fast_forwards(self) -> bool:
         if self.step:
             return False

@@ -25,7 +25,7 @@ from synapse_git.isolation.split import location, start_point
 from synapse_git.isolation.split.new_worktree import NewWorktree
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import git, mainlines, remotes, settings, unseen_worktrees
+from synapse_git.repo import base_distance, checkout, git, mainlines, remotes, settings, unseen_worktrees
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainlines
@@ -84,7 +84,7 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
         root, commit, env, notes = _prepare(context, worktree, words, upstream=upstream)
         if not start:
             along = start_point.commits_along(root, "new")
-    on_start = [*filter(None, [along, _subdirectory_note(context, root)])]
+    on_start = [*filter(None, [along, _behind_note(root), _subdirectory_note(context, root)])]
     notes += on_start
     if context.json:
         output.structure({"branch": branch, "worktree": repo_paths.to_wire(root), "commit": commit, "notes": notes})
@@ -139,6 +139,17 @@ def _prepare(
         raise
     notes += filter(None, [location.exclude(context.checkout, root)])
     return _Ready(root, commit, preparation.command_env(), notes)
+
+
+def _behind_note(root: str) -> str:
+    """Say how far the worktree is behind its base; '' if it is not. Raises: CheckoutError."""
+    distance = base_distance.measure(checkout.at(root))
+    if not distance or not distance.behind:
+        return ""
+    note = f"the branch is {distance.describe()}"
+    if not distance.may_rebase:
+        return note
+    return f"{note}. To update it: synapse-git -C {texts.shell(root)} {distance.rebase_arguments()}"
 
 
 def _subdirectory_note(context: Context, root: str) -> str:

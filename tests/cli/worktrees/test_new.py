@@ -98,3 +98,13 @@ def test_dependencies_that_are_older_than_their_lock_file_are_named(repo):
     assert "yarn" not in repo.synapse("new", "fresh").err
     repo.done("touch", "-t", "202001010000", "node_modules/x")
     assert "yarn install" in repo.synapse("new", "stale").err
+
+
+def test_it_says_how_far_the_branch_is_behind_and_advises_no_update_of_a_tag(repo):
+    assert "behind" not in repo.synapse("new", "fresh").err
+    repo.done("sh", "-ec", "git tag v1; git remote add origin ../none")
+    repo.done("sh", "-ec", "git update-ref refs/remotes/origin/main $(git commit-tree -p HEAD -m newer HEAD^{tree})")
+    stale = repo.synapse("new", "stale").err
+    assert "1 commit behind origin/main" in stale and "land --rebase origin/main" in stale
+    pinned = repo.synapse("new", "repro", "--from", "v1").err
+    assert "1 commit behind origin/main" in pinned and "--rebase" not in pinned

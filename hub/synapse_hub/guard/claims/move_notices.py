@@ -1,4 +1,4 @@
-"""Tell agents what a move of ``HEAD`` means for them: another branch, their work committed, their files changed."""
+"""Tell agents what a move of ``HEAD`` means for them: their work committed, or their files changed."""
 
 from __future__ import annotations
 
@@ -10,17 +10,15 @@ from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.history.storage import landing_journal, makers
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
-from synapse_hub.checkouts.head_moves import Move
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.verdict import Question
 from synapse_hub.guard.claims.finished import Ending
 from synapse_hub.guard.claims.proposed_change import Action
-from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Committed
-from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.sessions.notice_kinds import Committed
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.callers import of_user
@@ -35,19 +33,6 @@ class MoveNotices:
         self._services = services
         self._sessions = sessions
         self._work = work
-
-    def branch_switched(self, here: Checkout, moves: Sequence[Move]) -> None:
-        """If the agents in ``here`` are on another branch after ``moves``, say so."""
-        before = next(filter(None, (move.action.switched_from for move in moves)), "")
-        if not before or is_landing(self._services, here):
-            return
-        notices, branch = self._sessions.notices, checkout.branch(here.git_dir)
-        for agent in self._sessions.in_checkout(here.root):
-            if self._work.runs(agent):  # it has switched by itself
-                notices.withdraw(agent, _waiting_switches(notices, agent, here.root))
-            elif branch != before:
-                post_switch(notices, agent, here.root, before)
-            notices.set_branch(agent, here.root, branch)
 
     def committed(self, here: Checkout, commit: Ending, tip: str) -> None:
         """Tell the agents whose claimed files, or whose lines, somebody else has committed.
@@ -107,16 +92,6 @@ class MoveNotices:
         trial.judge(sorted(paths))
         if trial.verdict.refused:
             self._services.hub.transact(RecordEvent(trial.verdict.evidence(moved=True)))
-
-
-def post_switch(notices: Notices, agent: str, root: str, before: str) -> None:
-    """Queue the notice of a switch, unless one waits already: that one has the branch that the agent knows."""
-    if not _waiting_switches(notices, agent, root):
-        notices.post(agent, BranchSwitched(root, before))
-
-
-def _waiting_switches(notices: Notices, agent: str, root: str) -> list[BranchSwitched]:
-    return [notice for notice in notices.waiting(agent) if isinstance(notice, BranchSwitched) and notice.root == root]
 
 
 def is_landing(services: Services, here: Checkout) -> bool:

@@ -231,6 +231,11 @@ class Notices:
                 record.branches[root] = branch
                 trim(record.branches, _MAX_CHECKOUTS)
 
+    def forget_branch(self, agent: str, root: str) -> None:
+        if self.branch(agent, root) is not None:
+            with self._changing(agent) as record:
+                record.branches.pop(root, None)
+
     def bookmark(self, agent: str, root: str) -> Bookmark | None:
         """A copy of the agent's bookmark in this checkout."""
         with self._lock:

@@ -197,7 +197,9 @@ def test_a_subagent_hears_once_that_it_is_in_another_worktree_without_a_cd(box, 
 
     heard(repo, "cd src && ls")
     assert f"go back:  cd {repo}" in heard(other)
-    assert "go back" not in heard(other, f"cd {repo}")
+    assert "go back" not in heard(other)
+    claude.before("Bash", {"command": f"cd {repo}"}, cwd=str(other), agent_id="a1")
+    assert "go back" not in claude.send("PostToolUse", **claude.call | {"cwd": str(repo)})[0]
     assert "go back" not in heard(repo)
 
 

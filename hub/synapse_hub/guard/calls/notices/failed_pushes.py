@@ -1,4 +1,4 @@
-"""When a push fails, say whose unfinished files the project's pre-push hook has seen. Git cannot know that."""
+"""When a push fails, say whose unfinished files the pre-push hook has seen, and how to update a worktree."""
 
 from __future__ import annotations
 
@@ -10,10 +10,11 @@ from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.work.checkout_work import names_of
 from synapse_git.history.lines.writers import YOU
-from synapse_git.repo import commit_lists, project_hooks, refs
+from synapse_git.repo import commit_lists, operations, project_hooks, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.notices import worktree_notices
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import phrases
 
@@ -21,12 +22,20 @@ from synapse_hub.guard.rules.wording import phrases
 def explain(guard: Guard, run: HookRun, intent: Intent) -> None:
     """Leave a notice once for each commit that a call has tried to push in vain."""
     directories = {step.directory for step in intent.steps if step.name == "git push" and step.directory}
+    has_landed = any(step.name == "synapse-git land" for step in intent.steps)
     for directory in () if intent.background else directories:
         with suppress(CheckoutError):  # it only serves advice
             here = run.checkouts.around(directory)
-            if not here or not project_hooks.has_push_checks(here) or not _is_unpushed(here):
+            if not here:
                 continue
-            text = _describe_drafts(guard.scene(run.author, here), here)
+            has_checks = project_hooks.has_push_checks(here)
+            # A call that has run `land` needs no advice to run it.
+            may_lag = here.git_dir != here.common_dir and not has_landed and not operations.is_applying(here.git_dir)
+            if not (has_checks or may_lag) or not _is_unpushed(here):
+                continue
+            drafts = _describe_drafts(guard.scene(run.author, here), here) if has_checks else ""
+            update = worktree_notices.after_rejection(guard, run, here) if may_lag else ""
+            text = drafts or update
             if text and guard.sessions.notices.first(run.agent, f"failed push {refs.head(here.git_dir)}"):
                 guard.sessions.notices.add(run.agent, text)
 

@@ -146,11 +146,11 @@ def _split_off(there: Checkout, notice: kinds.SplitOff) -> str:
 
 def _branch_switched(guard: Guard, here: Checkout, notice: kinds.BranchSwitched) -> str:
     branch = checkout.branch(here.git_dir)
-    is_back = (branch or refs.head(here.git_dir)) == notice.before
+    is_back = notice.before == branch or notice.before == refs.head(here.git_dir)
     if is_back or move_notices.is_landing(guard.services, here):
         return ""
-    now = texts.said(branch) or "a commit without a branch"
-    return f"{here.root} is on {now} now, not on {texts.said(notice.before)} any more: somebody has switched it."
+    now, before = (texts.said(name) or "a commit without a branch" for name in (branch, notice.before))
+    return f"{repo_paths.show(here.root)} is on {now} now, not on {before} any more: somebody has switched it."
 
 
 def _committed(guard: Guard, here: Checkout, notice: kinds.Committed) -> str:

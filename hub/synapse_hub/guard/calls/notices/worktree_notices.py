@@ -1,13 +1,103 @@
-"""Tell an agent in a worktree how branches are finished in this repository."""
+"""Tell an agent in a worktree how far it is behind its base, and how branches are finished in this repository."""
 
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
+from synapse_git.agents.agent_names import session_of
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.destinations import forges
-from synapse_git.repo import checkout, guard_settings, mainlines, remotes, settings
+from synapse_git.repo import base_distance, checkout, guard_settings, mainlines, refs, remotes, settings
+from synapse_git.repo.base_distance import BaseDistance
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notices import Notices
+
+# Prefixes of keys, before the worktree's root. After the second one, its distance is not measured again.
+_GREETED, _SETTLED = "base greeted ", "base settled "
+# A fetch can collide with another worktree's, so it stands apart. All else needs &&, or half a task is pushed.
+_FINISHING = """\
+synapse-git: You are in a worktree. If your task includes a commit, finish in one call:
+  {fetch}git add FILES && git commit -m MESSAGE && synapse-git {rebase} && TESTS
+`land --rebase` is `git rebase`, but keeps both sides' changelog entries. \
+Add `&& git push …` to that call only if asked to push."""
+_AFTER_REJECTION = """\
+synapse-git: If the push was rejected because {base} has moved, update, test and push again in one call:
+  {fetch}synapse-git {rebase} && TESTS && git push …
+`land --rebase` is `git rebase`, but keeps both sides' changelog entries."""
+
+
+def tell_of_base(guard: Guard, run: HookRun, here: Checkout) -> None:
+    """Greet an agent in a linked worktree. Until its first edit, measure again at each prompt and after a fetch."""
+    if here.git_dir == here.common_dir:
+        return
+    notices, agent = guard.sessions.notices, run.agent
+    is_first = not notices.has_told(agent, _GREETED + here.root)
+    may_have_moved = run.event.moment is Moment.PROMPT or "fetch" in run.event.command
+    if not is_first and (not may_have_moved or notices.has_told(agent, _SETTLED + here.root)):
+        return
+    lines, keys = [], [_GREETED + here.root]
+    with suppress(CheckoutError):  # it only serves advice
+        distance = base_distance.measure(here.git_dir, parent=_parents_branch(guard, run, here))
+        if distance and distance.behind:
+            lines.append(_behind(distance))
+            keys.append(_SETTLED + here.root)
+        if distance and is_first and _finishes_by_rebase(guard, run, here, distance):
+            lines.append(_FINISHING.format(fetch=_fetch(distance), rebase=distance.rebase_arguments()))
+    notices.say(agent, "\n".join(lines), keys)
+
+
+def note_edit(notices: Notices, agent: str, here: Checkout) -> None:
+    """The agent's work has begun. That its base moves on from now is no news."""
+    if here.git_dir != here.common_dir:
+        notices.first(agent, _SETTLED + here.root)
+
+
+def forget(guard: Guard, run: HookRun) -> None:
+    """A session starts. If its context was cleared or compacted, it needs the greeting again."""
+    if run.home and run.event.source in ("clear", "compact"):
+        guard.sessions.notices.forget_key(run.agent, _GREETED + run.home.root, "land")
+
+
+def after_rejection(guard: Guard, run: HookRun, here: Checkout) -> str:
+    """Repeat the greeting's command for a push that has failed; '' where that has none. Raises: CheckoutError."""
+    distance = base_distance.measure(here.git_dir, fetched=True) if here.git_dir != here.common_dir else None
+    if not distance or not distance.remote or not _finishes_by_rebase(guard, run, here, distance):
+        return ""
+    base = texts.said(distance.base.short)
+    return _AFTER_REJECTION.format(base=base, fetch=_fetch(distance), rebase=distance.rebase_arguments())
+
+
+def _parents_branch(guard: Guard, run: HookRun, here: Checkout) -> str:
+    """Find the branch of a subagent's session, if that is in the same repository. Otherwise ''."""
+    root = guard.sessions.memory.of(session_of(run.agent)).whereabouts if run.event.subagent else None
+    there = run.checkouts.around(root) if root else None
+    return refs.branch(there.git_dir) if there and there.common_dir == here.common_dir else ""
+
+
+def _behind(distance: BaseDistance) -> str:
+    text = f"synapse-git: This worktree is {distance.describe()}."
+    if not distance.may_rebase:
+        return text
+    return f"{text} Only if your task needs the newer code:  synapse-git {distance.rebase_arguments()}"
+
+
+def _finishes_by_rebase(guard: Guard, run: HookRun, here: Checkout, distance: BaseDistance) -> bool:
+    """A subagent leaves finishing to its parent. Sessions that share a checkout have other commands."""
+    has_company = any(session_of(other) != session_of(run.agent) for other in guard.sessions.present_in(here.root))
+    if run.event.subagent or has_company or not settings.BRIEF.is_on(here.settings):
+        return False
+    return distance.may_rebase and not _landing_advice(here)
+
+
+def _fetch(distance: BaseDistance) -> str:
+    if distance.remote == "origin":
+        return "git fetch -q; "
+    return f"git fetch -q {texts.shell(distance.remote)}; " if distance.remote else ""
 
 
 def mention_land(notices: Notices, agent: str, here: Checkout) -> None:

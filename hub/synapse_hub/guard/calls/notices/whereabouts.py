@@ -1,0 +1,170 @@
+"""Tell an agent its checkout and branch whenever they are not what it last heard, or where it started.
+
+Each hook compares them with what the agent knows, which starts no Git. A closed session loses its name, and its notices
+with that. So the edit history also keeps the branch that it knew, under the session's id.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage.store import HistoryError
+from synapse_git.repo import checkout, git, uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import read_intent
+from synapse_hub.guard.calls.notices import wording
+from synapse_hub.guard.claims import move_notices
+from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.rules.commands import own_commands
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.notice_kinds import BranchSwitched
+from synapse_hub.guard.shell.model.effects import MovesHead
+from synapse_hub.guard.shell.parser import TooComplex
+from synapse_hub.guard.work.git_operation import rebase_key
+
+_MAX_STORED = 10_000
+_KIND = "session-branch-1"
+_MAY_CHANGE_DIRECTORY = re.compile(r"\b(cd|pushd|popd)\b")
+_MAY_SWITCH = re.compile(r"\s(switch|checkout|bisect|rebase|symbolic-ref|land|stash branch|branch -[mM])(\s|$)")
+_REPEAT = "If the commit belongs there, run the call again."
+_OTHERWISE = "If not, switch back, or move your changes to a worktree of their own:  synapse-git split BRANCH"
+
+
+class Whereabouts:
+    """Follows where each agent believes that it is. Methods may raise `CheckoutError`."""
+
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+        self._notices = guard.sessions.notices
+        # By session id and checkout: the branch that this hub has last stored.
+        self._stored: dict[tuple[str, str], str] = {}
+
+    def resume(self, run: HookRun, here: Checkout) -> None:
+        """A session starts. If it has been here before, its conversation still has the branch of that time."""
+        if not run.event.session or run.event.subagent:
+            return
+        self._stored.pop((run.event.session, here.root), None)  # storing it again puts off its expiry
+        recorder = self._guard.work.checkout(here).recorder
+        if before := recorder.store.fact(_KIND, f"{recorder.id} {run.event.session}"):
+            self._notices.set_branch(run.agent, here.root, os.fsdecode(before))
+
+    def check(self, run: HookRun, home: Checkout) -> None:
+        """Queue a notice of what has changed, and store the branch that the agent knows after this hook."""
+        self._compare_checkout(run, home.outer)
+        self._compare_branch(run, home)
+        if run.event.session and not run.event.subagent:
+            with suppress(HistoryError):  # a full disk must not hold back the other notices
+                self._store(run.event.session, home, self._notices.branch(run.agent, home.root) or "")
+
+    def before_call(self, run: HookRun) -> None:
+        """Queue a notice of what has changed between two calls.
+
+        Raises:
+            Denied: once, if the call would commit on another branch than the agent knows.
+        """
+        with suppress(CheckoutError, TooComplex):  # the call's other checks must still run
+            if run.home:
+                self._compare_checkout(run, run.home.outer)
+                self._compare_branch(run, run.home)
+            for here in _commit_places(run):
+                self._compare_branch(run, here)
+                self._refuse_if_switched(run.agent, here)
+
+    def expect_switch(self, run: HookRun) -> None:
+        """If an allowed call may switch branches, accept the next branch that is seen. No hook may report its end."""
+        if _MAY_SWITCH.search(run.event.command):
+            for here in run.checkouts.visited():
+                self._notices.forget_branch(run.agent, here.root)
+
+    def _compare_checkout(self, run: HookRun, here: Checkout) -> None:
+        """Subagents can share one working directory, so a sibling's ``cd`` moves them all. Raises: Denied."""
+        event, notices = run.event, self._notices
+        prefix = f"checkout of {event.session}/{event.subagent} "  # under a chosen name, agents share their notices
+        is_own_directory = not (event.names_directory or (event.hides_directory and event.subagent))
+        if not is_own_directory or notices.has_told(run.agent, prefix + here.root):
+            return
+        known = notices.told_keys(run.agent, prefix)
+        notices.forget_key(run.agent, *known)
+        notices.remember(run.agent, [prefix + here.root])
+        left = known[-1].removeprefix(prefix) if known else ""
+        place = _describe(here)
+        if not left:
+            if _is_stray_folder(here, event.directory):
+                notices.add(run.agent, f"synapse-git: This folder is not a worktree. Git acts on {place}.")
+        elif event.moment is Moment.AFTER and _MAY_CHANGE_DIRECTORY.search(event.command):
+            if notices.branch(run.agent, here.root) is None:
+                notices.add(run.agent, f"synapse-git: You are now in {place}.")
+        elif os.path.lexists(f"{left}/.git"):
+            way = (
+                f"If you did not mean to leave, check what your last call changed, and go back:  cd {texts.shell(left)}"
+            )
+            notices.add(run.agent, f"synapse-git: You are now in {place}. {way}")
+        else:
+            text = f"{repo_paths.show(left)} is no longer a worktree. Git acts on {place}."
+            is_still_inside = repo_paths.covers(left, event.directory)
+            if is_still_inside and event.moment is Moment.BEFORE and _commit_places(run):
+                raise Denied(Explanation(text, (_REPEAT,)))
+            notices.add(run.agent, f"synapse-git: {text}")
+
+    def _compare_branch(self, run: HookRun, here: Checkout) -> None:
+        before, branch = self._notices.branch(run.agent, here.root), checkout.branch(here.git_dir)
+        # A rebase, a bisection and a landing detach HEAD only for a while.
+        if before == branch or rebase_key(here.git_dir) or move_notices.is_landing(self._guard.services, here):
+            return
+        is_own_switch = run.event.moment is Moment.AFTER and _MAY_SWITCH.search(run.event.command)
+        # A notice that waits already has the branch that the agent knows.
+        if before is not None and not is_own_switch and not self._waiting_switches(run.agent, here):
+            self._notices.post(run.agent, BranchSwitched(here.root, before))
+        self._notices.set_branch(run.agent, here.root, branch)
+
+    def _refuse_if_switched(self, agent: str, here: Checkout) -> None:
+        """The refusal takes the place of the notice that waits. Raises: Denied."""
+        for notice in self._waiting_switches(agent, here):
+            if text := wording.word(self._guard, agent, notice).text:
+                self._notices.withdraw(agent, [notice])
+                raise Denied(Explanation(text, (_REPEAT, _OTHERWISE)))
+
+    def _waiting_switches(self, agent: str, here: Checkout) -> list[BranchSwitched]:
+        waiting = self._notices.waiting(agent)
+        return [notice for notice in waiting if isinstance(notice, BranchSwitched) and notice.root == here.root]
+
+    def _store(self, session: str, here: Checkout, branch: str) -> None:
+        if self._stored.get((session, here.root)) == branch:
+            return
+        recorder = self._guard.work.checkout(here).recorder
+        recorder.store.put_fact(_KIND, f"{recorder.id} {session}", os.fsencode(branch))
+        self._stored[session, here.root] = branch
+        trim(self._stored, _MAX_STORED)
+
+
+def _commit_places(run: HookRun) -> list[Checkout]:
+    """List the checkouts in which the call commits, unless it has chosen their branch first."""
+    if "commit" not in run.event.command:
+        return []
+    places, switched = [], []
+    for step in read_intent(run.event).steps:
+        here = run.checkouts.around(step.directory) if step.directory else run.home
+        if any(isinstance(effect, MovesHead) and effect.how == "switch" for effect in step.effects):
+            switched.append(here)
+        elif here and here not in switched and step.name in ("git commit", own_commands.COMMIT):
+            places.append(here)
+    return places
+
+
+def _is_stray_folder(here: Checkout, directory: str) -> bool:
+    """Is ``directory`` a folder in which Git tracks nothing, like the one that a removed worktree leaves?"""
+    inner = os.path.relpath(directory, here.root)
+    return inner != "." and not git.output(here.root, "ls-files", "--", *uncommitted.specs([inner]))
+
+
+def _describe(here: Checkout) -> str:
+    kind = "main checkout" if here.git_dir == here.common_dir else "worktree"
+    branch = texts.said(checkout.branch(here.git_dir)) or "a commit without a branch"
+    return f"the {kind} {repo_paths.show(here.root)}, on {branch}"

@@ -1,0 +1,78 @@
+"""How far a checkout is behind its base, and whether a rebase on that can be advised. Nothing here fetches."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from synapse_git.base import texts
+from synapse_git.repo import bases, commit_lists, ref_lists, reflogs, refs
+from synapse_git.repo.bases import Bases
+from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
+from synapse_git.repo.mainlines import Mainline
+
+
+class BaseDistance(NamedTuple):
+    """``remote``: the one from which ``base`` is fetched, '' for a local base. ``behind``: in commits.
+
+    ``may_rebase``: the base is certain, no commit of the branch is pushed, and no old version was chosen on purpose.
+    """
+
+    base: Ref
+    remote: str
+    behind: int
+    may_rebase: bool
+
+    def describe(self) -> str:
+        """Such as ``3 commits behind origin/main``."""
+        return f"{texts.count(self.behind, 'commit')} behind {texts.said(self.base.short)}"
+
+    def rebase_arguments(self) -> str:
+        """Spell the arguments of `synapse-git` that update the branch."""
+        return f"land --rebase {texts.shell(self.base.short)}"
+
+
+def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDistance | None:
+    """Compare HEAD with its base: the local branch if that is ahead of the fetched one. None if there is no base.
+
+    ``parent``: a local branch to compare with instead. ``fetched``: prefer the fetched branch in any case.
+    Raises: CheckoutError.
+    """
+    common_dir, branch, tip = refs.common_dir(git_dir), refs.branch(git_dir), refs.head(git_dir)
+    known = bases.read(common_dir)
+    lines = known.mainlines
+    if not tip or not lines.main:
+        return None
+    ref = LOCAL + branch if branch else reflogs.head_ref(common_dir, git_dir)
+    found = known.of(ref, tip)
+    parents = lines.refs.get(LOCAL + parent)
+    base = parents or lines.target(found.line, by_pr=fetched)
+    # Of two equal ones, the next fetch moves only the remote's.
+    if not parents and (base.name == ref or base.commit == found.line.published.commit):
+        base = found.line.published
+    if base.name == ref:
+        return None
+    behind = commit_lists.count(common_dir, f"{tip}..{base.commit}")
+    is_certain = not lines.of_ref(ref) if parents else found.is_clear
+    is_pinned = behind > 0 and _is_pinned(known, found.line, ref, tip)
+    may_rebase = is_certain and not is_pinned and not _is_pushed(known, base, branch, tip)
+    remote = lines.remote_branch(base.name)
+    return BaseDistance(base, remote.remote if remote else "", behind, may_rebase)
+
+
+def _is_pinned(known: Bases, line: Mainline, ref: str, tip: str) -> bool:
+    """Did the work begin at a tag, or detached at an older commit, as it does to reproduce a bug?"""
+    start = known.origins.below_own_commits(ref, tip)
+    if not ref.startswith(LOCAL) and all(start != own.commit for own in line.refs):
+        return True
+    is_from_mainline = known.mainlines.of_ref(ref) or known.origins.start(ref)
+    return not is_from_mainline and start in ref_lists.tags(known.mainlines.common_dir).values()
+
+
+def _is_pushed(known: Bases, base: Ref, branch: str, tip: str) -> bool:
+    """Does a remote have this branch, or one of the commits that a rebase on ``base`` would rewrite?"""
+    lines = known.mainlines
+    namesakes = {f"{FETCHED}{remote}/{branch}" for remote in lines.remotes} - {base.name}
+    if namesakes & lines.refs.keys():
+        return True
+    own = f"{base.commit}..{tip}"
+    return commit_lists.count(lines.common_dir, own) > commit_lists.count(lines.common_dir, own, "--not", "--remotes")

@@ -1,0 +1,87 @@
+"""An agent in a worktree hears how far it is behind, and how to finish in one call."""
+
+import pytest
+
+from tests.hub.guard.commanding import box, repo, sh
+from tests.simulated_agent.agent import SimulatedAgent
+
+__all__ = ["box", "repo"]
+
+REMOTE = "git clone -q --bare . .git/up; git remote add origin $PWD/.git/up; git fetch -q"
+THEIRS = "git -C .git/up update-ref refs/heads/main $(git -C .git/up commit-tree -p main -m theirs main^{tree})"
+STEPS = "git add FILES && git commit -m MESSAGE && synapse-git land --rebase"
+
+
+def started_in_worktree(box, repo, before, options="-b task", start=""):
+    sh(box, repo, f"{before}; git worktree add -q {options} {repo}-tree {start}")
+    return SimulatedAgent.started(box, repo.with_name(f"{repo.name}-tree"))
+
+
+@pytest.mark.parametrize(
+    ("before", "line"),
+    [
+        (REMOTE, f"git fetch -q; {STEPS} origin/main && TESTS"),
+        (f"{REMOTE}; git remote rename origin up", f"git fetch -q up; {STEPS} up/main && TESTS"),
+        ("true", f"{STEPS} main && TESTS"),
+    ],
+)
+def test_the_greeting_names_the_real_base_once_for_each_context(box, repo, before, line):
+    agent = started_in_worktree(box, repo, before)
+    (text,) = agent.finishing_advice
+    assert f"\n  {line}\n" in text and "only if asked to push" in text
+    assert agent.heard_by_next_call() == ""
+    agent.start_session(source="compact")
+    assert agent.finishing_advice == [text, text]
+
+
+@pytest.mark.parametrize(
+    "before",
+    [
+        "git config synapse.land.by pr",
+        "git config synapse.land.test true",
+        "git config synapse.guard.brief false",
+        "git push -q origin main:task",
+        "git switch -qc lower; git commit -q --allow-empty -m lower; git push -q origin lower",
+    ],
+)
+def test_no_rebase_is_advised_beside_land_or_for_pushed_commits(box, repo, before):
+    assert not started_in_worktree(box, repo, f"{REMOTE}; {before}").finishing_advice
+
+
+def test_it_hears_once_of_the_newer_of_the_fetched_and_the_local_base(box, repo):
+    agent = started_in_worktree(box, repo, f"{REMOTE}; git commit -q --allow-empty -m local", start="side")
+    assert "1 commit behind main. Only if" in agent.heard()
+    assert agent.run("git fetch -q").told == ""
+
+
+def test_a_fetch_is_news_only_before_the_first_edit(box, repo):
+    reader = started_in_worktree(box, repo, f"{REMOTE}; {THEIRS}; git worktree add -q {repo}-writer")
+    writer = SimulatedAgent.started(box, repo.with_name(f"{repo.name}-writer"))
+    writer.append("src/a.py")
+    assert "1 commit behind origin/main" in reader.run("git fetch -q").told
+    assert writer.run("git fetch -q").told == ""
+    assert SimulatedAgent.started(box, repo).heard() == ""
+
+
+@pytest.mark.parametrize("options", ["--detach", "-b repro"])
+def test_at_an_old_tag_it_is_not_led_to_update(box, repo, options):
+    agent = started_in_worktree(box, repo, f"git tag v1; {REMOTE}; {THEIRS}; git fetch -q", options, "v1")
+    assert agent.heard() == "synapse-git: This worktree is 1 commit behind origin/main."
+    assert not agent.finishing_advice
+
+
+def test_a_subagent_is_compared_with_its_parents_branch(box, repo):
+    sh(box, repo, f"git worktree add -q {repo}-tree; git switch -qc feature; git commit -q --allow-empty -m more")
+    agent = SimulatedAgent.started(box, repo)
+    agent.cwd, agent.in_every_payload = repo.with_name(f"{repo.name}-tree"), {"agent_id": "helper"}
+    assert "1 commit behind feature" in agent.run("true").told
+    assert not agent.finishing_advice
+
+
+def test_a_rejected_push_gets_the_command_of_the_greeting(box, repo):
+    agent = started_in_worktree(box, repo, REMOTE)
+    push = "git commit -q --allow-empty -m mine && git push -q origin HEAD:main"
+    assert "--rebase" not in agent.run(push, yes=True).told
+    sh(box, repo, THEIRS)
+    told = agent.run(push, yes=True, check=False).told
+    assert "git fetch -q; synapse-git land --rebase origin/main && TESTS" in told
