@@ -34,7 +34,6 @@ _KIND = "session-branch-1"
 _MAY_CHANGE_DIRECTORY = re.compile(r"\b(cd|pushd|popd)\b")
 _MAY_SWITCH = re.compile(r"\s(switch|checkout|bisect|rebase|symbolic-ref|land|stash branch|branch -[mM])(\s|$)")
 _REPEAT = "If the commit belongs there, run the call again."
-_OTHERWISE = "If not, switch back, or move your changes to a worktree of their own:  synapse-git split BRANCH"
 
 
 class Whereabouts:
@@ -129,7 +128,9 @@ class Whereabouts:
         for notice in self._waiting_switches(agent, here):
             if text := wording.word(self._guard, agent, notice).text:
                 self._notices.withdraw(agent, [notice])
-                raise Denied(Explanation(text, (_REPEAT, _OTHERWISE)))
+                split = f"synapse-git split BRANCH --from {texts.shell(notice.before or 'COMMIT')}"
+                way = f"If not, switch back, or move your changes to a worktree:  {split}"
+                raise Denied(Explanation(text, (_REPEAT, way)))
 
     def _waiting_switches(self, agent: str, here: Checkout) -> list[BranchSwitched]:
         waiting = self._notices.waiting(agent)
