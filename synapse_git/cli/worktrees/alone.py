@@ -7,6 +7,7 @@ import os
 import click
 
 from synapse_git.base.errors import UsageError
+from synapse_git.cli.common import publish_queue
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import writers_option
@@ -35,6 +36,7 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         raise UsageError("--clean and --of cannot be used together")
     if not words[0]:
         raise UsageError("the command is empty")
+    publish_queue.wait_before_tests(context)
     ignored = ignored_files.start_listing(os.path.realpath(context.checkout.root))
     try:
         from synapse_git.cli.worktrees import alone_run  # slow to load, so Git is started first

@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 import os
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 import msgspec
 
@@ -19,6 +20,8 @@ from synapse_git.isolation.alone.planned_tree import PlannedTree
 from synapse_git.isolation.files import mirror
 
 _VERSION = 1
+# Beside the records: the start of the first run that a commit has overtaken since `--if-tested` last passed.
+_OVERTAKEN = ".overtaken"
 
 
 class RunRecord(msgspec.Struct, frozen=True):
@@ -65,6 +68,24 @@ def latest(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str], ca
     if record.version != _VERSION:
         raise CheckoutError(f"{repo_paths.show(path)} is from another release")
     return record
+
+
+def note_overtaken(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str], run: RunRecord) -> bool:
+    """Remember that another commit has overtaken ``run``. Returns whether that happened to an earlier run too."""
+    started = str(run.started_at).encode()
+    with suppress(OSError):  # it only serves advice
+        for folder in places.existing(env, tree.common_dir, tree.root, writers):
+            if os.path.exists(marker := f"{folder}/{_OVERTAKEN}"):
+                return mirror.read(marker) != started
+            files.write(marker, started, 0o600, sync=False)
+    return False
+
+
+def forget_overtaken(env: Mapping[str, str], tree: WorkingTree, writers: Sequence[str]) -> None:
+    """Make `note_overtaken` start over."""
+    for folder in places.existing(env, tree.common_dir, tree.root, writers):
+        with suppress(OSError):
+            os.unlink(f"{folder}/{_OVERTAKEN}")
 
 
 def _file(folder: str, caller: str) -> str:

@@ -100,6 +100,21 @@ def test_slow_tests_are_a_reason_to_offer_leaving_the_option_out(project, tmp_pa
     assert "leave out --if-tested" in refusal(project)
 
 
+def test_being_overtaken_twice_in_a_row_is_a_reason_to_offer_leaving_the_option_out(project):
+    def overtaken(text):
+        alone(project)
+        project.write("ben", "old.txt", text)
+        project.git("commit", "-qm", "other", "old.txt")
+        return refusal(project)
+
+    assert "leave out" not in overtaken("first\n") + refusal(project)
+    assert "leave out --if-tested" in overtaken("second\n")
+    alone(project)
+    project.synapse(*COMMIT)
+    project.write("ana", "more.txt", "more\n")
+    assert "leave out" not in overtaken("third\n")
+
+
 def test_it_refuses_if_the_comparison_fails(project, tmp_path):
     alone(project)
     change_record(tmp_path, lambda record: record["tree"].update(head="1" * 40))

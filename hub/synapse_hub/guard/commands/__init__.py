@@ -1,1 +1,1 @@
-"""Our own commands, where an agent runs them: `undo`, `redo` and `adopt` meet the same decision as a tool call."""
+"""Our own commands, where an agent runs them: the checks of `undo`, `redo` and `adopt`, and the queue to publish."""

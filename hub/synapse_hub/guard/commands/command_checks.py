@@ -19,6 +19,7 @@ from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.claim import comparable
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.commands import passed_work
+from synapse_hub.guard.commands.publish_queue import PublishQueue
 from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model import owners
@@ -31,6 +32,7 @@ class CommandChecks:
     """Not for the event loop. Methods raise `Rejected` to refuse. Only `check_claims` may ask another hub."""
 
     def __init__(self, guard: Guard) -> None:
+        self.queue = PublishQueue(guard)
         self._guard = guard
         self._claims = guard.claims
         self._sessions = guard.sessions

@@ -1,0 +1,163 @@
+"""Let the calls that test and then publish go one at a time, so that none is overtaken during its tests.
+
+The queue only saves work. It refuses nothing, is in no graph of waits, and is not stored. Nobody reports the end of a
+place: each poll of a waiting command checks the places before its own.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from synapse_git.agents import process_calls, running_calls
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import processes
+from synapse_git.repo import ancestry, git, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.commands import publish_targets
+from synapse_hub.guard.commands.publish_targets import PublishTarget
+from synapse_hub.guard.rules.model.scene import Guard
+
+
+class _Process(NamedTuple):
+    pid: int
+    start: str
+
+
+class _Caller(NamedTuple):
+    """One run of a tool call. Calls without an id of their own share ``call_id`` with their repeats."""
+
+    agent: str
+    call_id: str
+    shell: _Process
+
+
+@dataclass(eq=False)
+class _QueuedCall:
+    """A call's place in the queue.
+
+    ``start``: a revision without the call's work. It is resolved to a commit when the wait ends.
+    ``waiter``: its command, for as long as that waits.
+    ``has_left``: the call runs on without a place, and does not get another in this checkout.
+    """
+
+    caller: _Caller
+    began: float
+    here: Checkout
+    target: PublishTarget
+    start: str = ""
+    waiter: _Process | None = None
+    has_left: bool = False
+
+
+class PublishQueue:
+    """The queues of all repositories. Safe for several threads; not for the event loop."""
+
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+        self._env = guard.sessions.env
+        self._started_at = time.time()
+        self._lock = threading.Lock()
+        # In the order of arrival.
+        self._places: dict[_Caller, _QueuedCall] = {}
+
+    def join(self, agent: str, pid: int, root: str, base: str) -> list[str]:
+        """Queue the call that runs the command ``pid``, and list the agents before it. Empty if it may go on.
+
+        ``base``: see `publish_targets.find`. Raises: SynapseError.
+        """
+        place = self._find_or_add(agent, pid, root, base)
+        if place is None or place.has_left:
+            return []
+        place.waiter = _process(pid)
+        # The work of a call with `land` may be committed already. After `alone`, the commit is still to come.
+        place.start = place.target.ref if base and place.target.ref else "HEAD"
+        return self.poll(pid)
+
+    def poll(self, pid: int, *, gives_up: bool = False) -> list[str]:
+        """List the agents before the waiting command ``pid``. ``gives_up``: its call goes on without a place.
+
+        Raises: SynapseError.
+        """
+        with self._lock:
+            self._places = {caller: place for caller, place in self._places.items() if self._is_open(place)}
+            places = [place for place in self._places.values() if not place.has_left]
+        waiter = _process(pid)
+        own = next((place for place in places if waiter and place.waiter == waiter), None)
+        if own is None:
+            return []
+        if gives_up:
+            own.has_left = True
+            return []
+        rivals = [place for place in places[: places.index(own)] if place.target.competes_with(own.target)]
+        for place in filter(self._is_done, rivals):
+            place.has_left = True
+        ahead = [place.caller.agent for place in rivals if not place.has_left]
+        if not ahead:
+            own.start = git.commit_id(own.here.root, own.start)
+            own.waiter = None
+        return list(dict.fromkeys(ahead))
+
+    def _find_or_add(self, agent: str, pid: int, root: str, base: str) -> _QueuedCall | None:
+        """Find the call's place, or give it the last one. None if it need not queue."""
+        call = process_calls.find(self._env, agent, pid)
+        if call is None or call.began < self._started_at:  # it may have waited at an earlier hub already
+            return None
+        shell = _shell_of(call, pid)
+        if shell is None:
+            return None
+        caller, here = _Caller(agent, call.id, shell), self._guard.checkouts.at(root)
+        place = self._places.get(caller)
+        if place and (place.began, place.here.root) == (call.began, here.root):
+            return place
+        target = publish_targets.find(call, here, base)
+        if target is None:
+            return None
+        place = _QueuedCall(caller, call.began, here, target, waiter=_process(pid))
+        with self._lock:
+            # A call that has moved on to another checkout gives up its first place, or it could wait for itself.
+            self._places.pop(caller, None)
+            self._places[caller] = place
+        return place
+
+    def _is_open(self, place: _QueuedCall) -> bool:
+        """Does the call still run? Not every end has a hook, and some agents keep one shell for all calls."""
+        agent, call_id, shell = place.caller
+        calls = running_calls.of(self._env, agent)
+        is_listed = any((call.id, call.began) == (call_id, place.began) for call in calls)
+        return is_listed and processes.is_running(*shell)
+
+    def _is_done(self, place: _QueuedCall) -> bool:
+        """Has a call that still runs no more use for its place?"""
+        if waiter := place.waiter:
+            return not processes.is_running(*waiter)
+        # Its commit may need that of a call behind it.
+        for request in self._guard.services.waiters.commits.all():
+            if request.agent == place.caller.agent and request.terms.at >= place.began:
+                return True
+        return _has_pushed(place)
+
+
+def _has_pushed(place: _QueuedCall) -> bool:
+    """Has the remote-tracking branch the call's commit?"""
+    repository, head = place.here.common_dir, refs.head(place.here.git_dir)
+    if not place.target.ref or not head or not ancestry.contains(repository, place.target.ref, head, if_missing=False):
+        return False
+    return not ancestry.contains(repository, place.start, head, if_missing=False)
+
+
+def _shell_of(call: RunningCall, pid: int) -> _Process | None:
+    """Find the outermost process of ``call`` above ``pid``. Without one, the parent is a shell that the agent keeps."""
+    pids, _ = running_calls.ancestry(pid, call.agent_pid)
+    above = pids[1:]
+    started = [ancestor for ancestor in above if call.may_have_started(processes.started_at(ancestor) or 0.0)]
+    if started:
+        return _process(started[-1])
+    return _process(above[0]) if above else None
+
+
+def _process(pid: int) -> _Process | None:
+    found = processes.look_up(pid)
+    return _Process(pid, found.start) if found else None

@@ -1,0 +1,85 @@
+"""Tell from a call's command line whether it tests and then publishes, and to which branch."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator
+from itertools import dropwhile
+from typing import NamedTuple
+
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.repo import checkout, refs, remotes
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
+from synapse_hub.guard.rules.branches.push_refspecs import HEADS, PushSettings
+from synapse_hub.guard.rules.commands import own_commands, resolve, table
+from synapse_hub.guard.shell.model.command import Command, TooComplex
+from synapse_hub.guard.shell.model.effects import Configures, Lands, Pushes, Step
+from synapse_hub.guard.shell.parser import read
+
+
+class PublishTarget(NamedTuple):
+    """A call publishes from the checkout at ``root``. ``ref``: the remote-tracking ref, '' if it only commits."""
+
+    root: str
+    common_dir: str
+    ref: str
+
+    def competes_with(self, other: PublishTarget) -> bool:
+        """Would a call with the ``other`` target make this one's tests outdated?"""
+        is_same_branch = bool(self.ref) and (self.common_dir, self.ref) == (other.common_dir, other.ref)
+        return is_same_branch or self.root == other.root
+
+
+def find(call: RunningCall, here: Checkout, base: str) -> PublishTarget | None:
+    """Find the target of ``call``, or None if the call need not queue. Raises: CheckoutError.
+
+    ``base``: the branch from which its `land` is about to update, such as ``origin/main``; '' for its `alone`.
+    """
+    try:
+        commands = list(resolve.expanded(read(call.command, call.directory, asks_git=True)))
+    except TooComplex:
+        return None
+    root, common_dir = os.path.realpath(here.root), os.path.realpath(here.common_dir)
+    for branch in _pushed(dropwhile(lambda command: not _is_land(command), commands), here):
+        if base in (branch.short, branch.ref):
+            return PublishTarget(root, common_dir, branch.ref)
+    after_tests = list(dropwhile(lambda command: "alone" not in command.launchers, commands))
+    if not any(_is_tested_commit(command, here) for command in after_tests):
+        return None
+    pushed_refs = (branch.ref for branch in _pushed(after_tests, here))
+    return PublishTarget(root, common_dir, next(pushed_refs, ""))
+
+
+def _is_land(command: Command) -> bool:
+    return any(isinstance(effect, Lands) for effect in table.step_of(command).effects)
+
+
+def _is_tested_commit(command: Command, here: Checkout) -> bool:
+    step = table.step_of(command)
+    return step.name == own_commands.COMMIT and "--if-tested" in command.words and _runs_in(step, here)
+
+
+def _runs_in(step: Step, here: Checkout) -> bool:
+    """A directory that only the shell knows counts as ``here``."""
+    return not step.directory or checkout.root_around(os.path.realpath(step.directory)) == os.path.realpath(here.root)
+
+
+def _pushed(commands: Iterable[Command], here: Checkout) -> Iterator[RemoteBranch]:
+    """Yield the branches to which ``commands`` push from ``here``."""
+    for step in map(table.step_of, commands):
+        push = next((effect for effect in step.effects if isinstance(effect, Pushes)), None)
+        if push is None or not _runs_in(step, here):
+            continue
+        current = refs.branch(here.git_dir)
+        overrides = {effect.key: effect.value for effect in step.effects if isinstance(effect, Configures)}
+        settings = PushSettings(here.root, current, overrides)
+        remote = push.remote or settings.default_remote()
+        candidates = [refspec.rpartition(":")[2].removeprefix(HEADS) for refspec in push.refspecs]
+        if current:
+            upstream = remotes.upstream(here.root, current)
+            candidates += [current, upstream.name] if upstream else [current]
+        for name in candidates:
+            is_sent = any(update.source for update in settings.updates(push, remote, name))
+            if is_sent:
+                yield RemoteBranch(remote, name)

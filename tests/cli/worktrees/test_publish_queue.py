@@ -1,0 +1,228 @@
+"""Calls that test and then publish go one at a time, and nothing but time is lost in that queue."""
+
+import os
+import shlex
+import signal
+import sys
+from itertools import count
+
+import pytest
+
+from tests.hooks.git.namespaces import needs_namespaces, sandbox
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import PROGRAMS
+from tests.support.waiting import until
+
+IN_WORKTREE = "git add -A && git commit -qm work && synapse-git land origin/main && TESTS && git push origin HEAD:main"
+TEST_AND_COMMIT = "synapse-git alone -- TESTS && synapse-git commit --if-tested -m work"
+IN_CHECKOUT = f"git fetch -q && synapse-git land origin/main; {TEST_AND_COMMIT} && git push"
+_numbers = count()
+
+
+class Call:
+    """An open call, whose TESTS run until `finish`. HOLD does the same, but does not count as a test run."""
+
+    def __init__(self, agent, line, *, within=(), **env):
+        self.agent = agent
+        self._folder = folder = agent.box.home / f"call-{next(_numbers)}"
+        hold = f"while [ -d {folder} ] && [ ! -e {folder}/$1 ]; do sleep 0.05; done"
+        script = agent.box.write("hold", f"echo >>{folder}/before-$1; {hold}\n", cwd=folder)
+        line = line.replace("TESTS", f"sh {script} tested").replace("HOLD", f"sh {script} released")
+        announced = agent.begin("Bash", {"command": line})
+        assert not announced.refusal, announced  # the person approves a question
+        shell = f"echo $$ >{folder}/pid; exec >{folder}/log 2>&1; eval {shlex.quote(line)}; echo $? >{folder}/status"
+        agent.route.start_job([*within, "bash", "-c", shell], agent.shell_env | env)
+
+    def read(self, name="log"):
+        file = self._folder / name
+        return file.read_text() if file.exists() else ""
+
+    def until_testing(self):
+        until(lambda: self.read("before-tested") or self.read("status"))
+        assert self.read("before-tested"), self.read()
+        return self
+
+    def until_behind(self, *calls):
+        names = ", ".join(call.agent.name for call in calls)
+        until(lambda: f"behind {names}." in self.read() or self.read("before-tested") or self.read("status"))
+        assert f"behind {names}." in self.read() and not self.read("before-tested"), self.read()
+        return self
+
+    def let_pass(self, what="tested"):
+        (self._folder / what).touch()
+
+    def finish(self):
+        """Let it run to its end, and return its exit status. No hook reports that end."""
+        self.let_pass()
+        self.let_pass("released")
+        return int(until(lambda: self.read("status")))
+
+
+@pytest.fixture
+def project(box):
+    box.done("git", "clone", "-q", "--bare", box.init("start"), "origin.git")
+    box.done("git", "clone", "-q", "origin.git", "clone")
+    box.cwd /= "clone"
+    box.done("git", "config", "pull.rebase", "true")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    box.env["TMPDIR"] = str(box.home)
+    yield box
+    for folder in box.home.glob("call-*"):
+        (folder / "tested").touch()
+        (folder / "released").touch()
+
+
+def writer(box, *, in_worktree=False):
+    """An agent that has written a file of its own."""
+    name, root = f"work-{next(_numbers)}", box.cwd
+    if in_worktree:
+        root = box.cwd.parent / name
+        box.done("git", "worktree", "add", "-q", "-b", name, root, "origin/main")
+    agent = SimulatedAgent.started(box, root, route=OwnProcess, batches=False)
+    agent.event("UserPromptSubmit", prompt="write a file, and push it to main")
+    agent.write(f"{name}.txt")
+    return agent
+
+
+def patched_program(box, assignment):
+    """Make a `synapse-git` in which a constant of the queue has another value."""
+    lines = [
+        f"#!{sys.executable}",
+        "from synapse_git.__main__ import main",
+        "from synapse_git.cli.common import publish_queue",
+        f"publish_queue.{assignment}",
+        "main()",
+    ]
+    program = box.write("patched/synapse-git", "\n".join(lines), cwd=box.home)
+    program.chmod(0o755)
+    return str(program)
+
+
+def pushed(box):
+    return box.done("git", "-C", "../origin.git", "log", "--format=%s", "main").split().count("work")
+
+
+@pytest.mark.parametrize("line", [IN_WORKTREE, IN_CHECKOUT], ids=["worktrees", "checkout"])
+def test_calls_go_in_the_order_of_arrival_and_each_tests_once(project, line):
+    agents = [writer(project, in_worktree=line == IN_WORKTREE) for _ in range(3)]
+    first = Call(agents[0], line).until_testing()
+    second = Call(agents[2], line).until_behind(first)
+    third = Call(agents[1], line).until_behind(first, second)
+
+    assert first.finish() == 0
+    third.until_behind(second.until_testing())
+
+    assert (second.finish(), third.finish(), pushed(project)) == (0, 0, 3)
+
+
+def test_only_a_push_to_the_same_branch_after_the_update_waits(project):
+    first = Call(writer(project), IN_CHECKOUT).until_testing()
+    agent = writer(project, in_worktree=True)
+    update = "synapse-git land origin/main"
+    for line in (
+        f"{update} && true",
+        f"{update} && git push -q origin HEAD",
+        f"{update} && git push -n origin HEAD:main",
+        f"git push -q origin HEAD:main && {update}",
+        TEST_AND_COMMIT.replace("TESTS", "true"),
+    ):
+        assert "Waiting" not in agent.run(line).text, line
+
+    for push in (
+        f"git push -q origin {agent.cwd.name}:main 2>&1 | tail -5",
+        "git push origin HEAD:refs/heads/main",
+        "git -c push.default=upstream push",
+    ):
+        call = Call(agent, f"cd {agent.cwd}/src && {update} && {push}").until_behind(first)
+        os.kill(int(call.read("pid")), signal.SIGKILL)
+
+
+def test_people_plain_commits_and_plain_tests_never_wait(project):
+    Call(writer(project), TEST_AND_COMMIT).until_testing()
+    agent = writer(project)
+    assert "Waiting" not in agent.run("synapse-git alone -- true && synapse-git commit -m plain").text
+    project.write("mine.txt")
+    line = "synapse-git alone -- true && synapse-git commit --if-tested -m mine"
+    assert "Waiting" not in agent.shell(line).text
+    assert "Waiting" not in project.run("sh", "-c", line).text
+
+
+@pytest.mark.parametrize("end", ["killed", "session"])
+def test_a_place_ends_with_the_call(project, end):
+    first = Call(writer(project), TEST_AND_COMMIT).until_testing()
+    second = Call(writer(project), IN_CHECKOUT).until_behind(first)
+    if end == "killed":
+        os.kill(int(first.read("pid")), signal.SIGKILL)
+    else:
+        # As in a shell that the agent keeps, no process of the call is seen to end.
+        first.agent.end_session()
+    assert second.finish() == 0
+
+
+def test_a_waiting_command_that_is_killed_loses_its_place(project):
+    first = Call(writer(project), TEST_AND_COMMIT).until_testing()
+    line = "synapse-git land origin/main & echo $! >../waiter; wait; HOLD; git push"
+    second = Call(writer(project), line).until_behind(first)
+    third = Call(writer(project), TEST_AND_COMMIT).until_behind(first, second)
+    os.kill(int((project.cwd / "../waiter").read_text()), signal.SIGKILL)
+    third.until_behind(first)
+
+
+@pytest.mark.parametrize("line", [IN_WORKTREE, IN_CHECKOUT], ids=["worktrees", "checkout"])
+def test_a_place_ends_with_the_push(project, line):
+    in_worktree = line == IN_WORKTREE
+    first = Call(writer(project, in_worktree=in_worktree), f"{line} && HOLD").until_testing()
+    second = Call(writer(project, in_worktree=in_worktree), line).until_behind(first)
+    first.let_pass()
+    assert (second.finish(), pushed(project), first.read("status")) == (0, 2, "")
+
+
+def test_a_commit_that_needs_the_work_of_a_later_call_lets_it_pass(project):
+    earlier, later = writer(project), writer(project)
+    earlier.write("tax.py", "def rate():\n    return 7\n")
+    later.write("bill.py", "from tax import rate\n\nTOTAL = rate()\n")
+    first = Call(later, IN_CHECKOUT, SYNAPSE_TEST_COMMIT_WAIT_S="60").until_testing()
+    second = Call(earlier, IN_CHECKOUT).until_behind(first)
+    assert not project.synapse("status", "--json").json()["waits"]
+
+    first.let_pass()
+
+    assert (second.finish(), first.finish(), pushed(project)) == (0, 0, 2)
+
+
+def test_after_its_time_a_call_goes_on_without_a_place(project):
+    impatient = patched_program(project, "_PATIENCE_S = 0.5")
+    first = Call(writer(project), IN_CHECKOUT).until_testing()
+    second = Call(writer(project), IN_CHECKOUT.replace("synapse-git land", f"{impatient} land")).until_testing()
+    assert f"without waiting longer for {first.agent.name}" in second.read()
+    Call(writer(project), IN_CHECKOUT).until_behind(first)
+
+
+def test_a_call_goes_on_if_the_hub_lacks_the_route(project):
+    Call(writer(project), IN_CHECKOUT).until_testing()
+    # An earlier release answers as this one does for an unknown route.
+    newer = patched_program(project, "_ROUTE = '/v2/unknown'")
+    call = Call(writer(project), IN_CHECKOUT.replace("synapse-git", newer))
+    assert call.finish() == 0 and "Waiting" not in call.read()
+
+
+def test_calls_go_on_when_the_hub_ends_and_do_not_wait_at_the_next(project):
+    agents = [writer(project) for _ in range(3)]
+    first = Call(agents[0], IN_CHECKOUT).until_testing()
+    second = Call(agents[1], IN_CHECKOUT).until_behind(first)
+    third = Call(agents[2], IN_CHECKOUT).until_behind(first, second)
+    project.stop_hub()
+    project.done("synapse-git", "hub", "start")
+    second.until_testing()
+    third.until_testing()
+    assert second.finish() == 0
+
+
+@needs_namespaces
+def test_calls_in_sandboxes_wait_for_each_other(project):
+    line = IN_WORKTREE.replace("synapse-git", str(PROGRAMS / "synapse-git"))
+    first = Call(writer(project, in_worktree=True), line, within=sandbox(project)).until_testing()
+    second = Call(writer(project, in_worktree=True), line, within=sandbox(project)).until_behind(first)
+    assert (first.finish(), second.finish(), pushed(project)) == (0, 0, 2)
