@@ -30,7 +30,7 @@ class Call:
         script = agent.box.write("hold", f"echo >>{folder}/before-$1; {hold}\n", cwd=folder)
         line = line.replace("TESTS", f"sh {script} tested").replace("HOLD", f"sh {script} released")
         announced = agent.begin("Bash", {"command": line})
-        assert not announced.refusal, announced  # the person approves a question
+        assert announced.ok or announced.question, announced  # the person approves
         shell = f"echo $$ >{folder}/pid; exec >{folder}/log 2>&1; eval {shlex.quote(line)}; echo $? >{folder}/status"
         agent.route.start_job([*within, "bash", "-c", shell], agent.shell_env | env)
 

@@ -41,14 +41,23 @@ def find(call: RunningCall, here: Checkout, base: str) -> PublishTarget | None:
     except TooComplex:
         return None
     root, common_dir = os.path.realpath(here.root), os.path.realpath(here.common_dir)
-    for branch in _pushed(dropwhile(lambda command: not _is_land(command), commands), here):
-        if base in (branch.short, branch.ref):
-            return PublishTarget(root, common_dir, branch.ref)
+    after_update = dropwhile(lambda command: not _is_land(command), commands)
+    base_ref = _tracking_ref(base, here)
+    if any(branch.ref == base_ref for branch in _pushed(after_update, here)):
+        return PublishTarget(root, common_dir, base_ref)
     after_tests = list(dropwhile(lambda command: "alone" not in command.launchers, commands))
     if not any(_is_tested_commit(command, here) for command in after_tests):
         return None
     pushed_refs = (branch.ref for branch in _pushed(after_tests, here))
     return PublishTarget(root, common_dir, next(pushed_refs, ""))
+
+
+def _tracking_ref(base: str, here: Checkout) -> str:
+    """Spell ``base`` as a remote-tracking ref, which need not exist."""
+    if base.lower() in ("@{u}", "@{upstream}"):
+        upstream = remotes.upstream(here.root, refs.branch(here.git_dir))
+        return upstream.ref if upstream else ""
+    return "refs/remotes/" + base.removeprefix("refs/").removeprefix("remotes/")
 
 
 def _is_land(command: Command) -> bool:
