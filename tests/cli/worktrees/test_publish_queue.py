@@ -8,6 +8,7 @@ from itertools import count
 
 import pytest
 
+from tests.faults.one_function import Codex
 from tests.hooks.git.namespaces import needs_namespaces, sandbox
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
@@ -61,13 +62,13 @@ class Call:
 
 @pytest.fixture
 def project(box):
+    box.env["TMPDIR"] = str(box.home)
     box.done("git", "clone", "-q", "--bare", box.init("start"), "origin.git")
     box.done("git", "clone", "-q", "origin.git", "clone")
     box.cwd /= "clone"
     box.done("git", "config", "pull.rebase", "true")
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")
-    box.env["TMPDIR"] = str(box.home)
     yield box
     for folder in box.home.glob("call-*"):
         (folder / "tested").touch()
@@ -226,3 +227,20 @@ def test_calls_in_sandboxes_wait_for_each_other(project):
     first = Call(writer(project, in_worktree=True), line, within=sandbox(project)).until_testing()
     second = Call(writer(project, in_worktree=True), line, within=sandbox(project)).until_behind(first)
     assert (first.finish(), second.finish(), pushed(project)) == (0, 0, 2)
+
+
+@pytest.mark.parametrize("is_sandboxed", [False, pytest.param(True, marks=needs_namespaces)])
+def test_codex_waits_and_keeps_its_place_during_its_next_call(project, is_sandboxed):
+    project.done("synapse-git", "agents", "install", "codex", "--user")
+    codex = Codex.started(project, route=OwnProcess, program="codex")
+    codex.event("UserPromptSubmit", prompt="test and commit")
+    read_only_git = ("sh", "-c", 'mount --bind .git .git && mount -o remount,ro,bind .git && "$@"', "sh")
+    within = (*sandbox(project), *read_only_git) if is_sandboxed else ()
+    first = Call(writer(project), TEST_AND_COMMIT).until_testing()
+    second = Call(codex, TEST_AND_COMMIT, within=within).until_behind(first)
+
+    codex.run("true")
+
+    Call(writer(project), TEST_AND_COMMIT).until_behind(first, second)
+    first.finish()
+    second.until_testing()
