@@ -8,9 +8,11 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
 from synapse_git.landing.model import heads
 from synapse_git.landing.model.branches import Branch, Pull
-from synapse_git.repo import mainlines
+from synapse_git.repo import git, mainlines, ref_lists
 from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.checkout import Checkout
+
+_UPSTREAM = ("@{u}", "@{upstream}")
 
 
 def named(known: dict[str, Branch], name: str, directory: str) -> Branch:
@@ -41,7 +43,7 @@ def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
     current = known.get(heads.read(here, here.root, here.git_dir).ref.removeprefix("refs/heads/"))
     if current is None:
         return None
-    if name.lower() in ("@{u}", "@{upstream}"):
+    if name.lower() in _UPSTREAM:
         return Pull(current, current.upstream) if current.upstream.startswith(FETCHED) else None
     ref = FETCHED + name.removeprefix("refs/").removeprefix("remotes/")
     if ref == current.upstream:
@@ -54,13 +56,32 @@ def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
     return Pull(current, ref) if long_lived in (None, lines.of_ref(ref)) else None
 
 
+def rebase(here: Checkout, known: dict[str, Branch], base: str) -> Pull:
+    """Find what ``land --rebase BASE`` means. ``base`` is read as Git reads it. Raises: UsageError, CheckoutError."""
+    current = known.get(_current_name(here, known))
+    if current is None:
+        raise UsageError("this worktree has no commit yet, so there is nothing to rebase")
+    # Git knows no upstream while a rebase has stopped.
+    ref = current.upstream if base.lower() in _UPSTREAM else ref_lists.full_name(here.root, base)
+    if not ref.startswith("refs/"):
+        ref = git.commit_id(here.root, base)
+    if not ref:
+        raise UsageError(f"there is no branch or commit {repo_paths.show(base)}. See: git branch --all")
+    return Pull(current, ref, is_rebase=True)
+
+
 def own_branch(here: Checkout, known: dict[str, Branch], main: str) -> str:
     """The name of the branch in the current worktree. Raises: UsageError, if that is main or has no commit."""
-    head = heads.read(here, here.root, here.git_dir)
-    name = head.ref.removeprefix("refs/heads/")
-    if head.is_detached and name not in known and (detached := find(known, here.root, here.root)):
-        name = detached.name
+    name = _current_name(here, known)
     if name in known and name != main:
         return name
     what = f"this is the checkout of {repo_paths.show(main)}" if name == main else "this worktree has no commit yet"
     raise UsageError(f"{what}. Name a branch: synapse-git land BRANCH    Or land all: synapse-git land --all")
+
+
+def _current_name(here: Checkout, known: dict[str, Branch]) -> str:
+    head = heads.read(here, here.root, here.git_dir)
+    name = head.ref.removeprefix("refs/heads/")
+    if head.is_detached and name not in known and (detached := find(known, here.root, here.root)):
+        return detached.name
+    return name

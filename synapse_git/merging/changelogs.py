@@ -20,7 +20,7 @@ def with_both_entries(base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
     """The merge of a changelog in which the sides conflict only by adding entries. Ours come first.
 
     None for any other conflict. Also if a side has changed anything but entries: after a new heading, the other side's
-    entry may end up in a release that does not have it.
+    entry may end up in a release that does not have it. A heading that both sides add is kept once.
     """
     base_lines, our_hunks, their_hunks = _differences(base, ours, theirs)
     for hunk in (*our_hunks, *their_hunks):
@@ -51,12 +51,39 @@ def merge(base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
 
 
 def _differences(base: bytes, ours: bytes, theirs: bytes) -> tuple[list[bytes], list[Hunk], list[Hunk]]:
-    """Every last line gets a line end, since appending to a file without one would change that line."""
+    """Compare both sides with the base, as if that already had the headings that both add.
+
+    Every last line gets a line end, since appending to a file without one would change that line.
+    """
     line_end = b"\r\n" if b"\r\n" in ours else b"\n"
     base, ours, theirs = (
         content + line_end if content and not content.endswith(b"\n") else content for content in (base, ours, theirs)
     )
-    return line_matching.split(base), hunks.between(base, ours), hunks.between(base, theirs)
+    base_lines = line_matching.split(base)
+    our_hunks, their_hunks = hunks.between(base, ours), hunks.between(base, theirs)
+    their_additions = {hunk.first: hunk.text for hunk in their_hunks if hunk.first == hunk.after}
+    for hunk in reversed(our_hunks):
+        if hunk.first == hunk.after and hunk.first in their_additions:
+            base_lines[hunk.first : hunk.first] = _common_heading(hunk.text, their_additions[hunk.first])
+    base = b"".join(base_lines)
+    return base_lines, hunks.between(base, ours), hunks.between(base, theirs)
+
+
+def _common_heading(ours: Sequence[bytes], theirs: Sequence[bytes]) -> list[bytes]:
+    """Find the heading with which two additions begin, followed by the blank lines with which they end."""
+    common = _common_start(ours, theirs)
+    headings = [number for number, line in enumerate(common) if not _belongs_to_entry(line)]
+    if not headings:
+        return []
+    end = headings[-1] + 1
+    end += len(list(takewhile(bytes.isspace, common[end:])))
+    common_end = _common_start(ours[end:][::-1], theirs[end:][::-1])
+    return [*common[:end], *takewhile(bytes.isspace, common_end)]
+
+
+def _common_start(ours: Sequence[bytes], theirs: Sequence[bytes]) -> list[bytes]:
+    pairs = zip(ours, theirs, strict=False)
+    return [line for line, _ in takewhile(lambda pair: pair[0] == pair[1], pairs)]
 
 
 def _belongs_to_entry(line: bytes) -> bool:

@@ -89,6 +89,12 @@ def shown_branches(
     return [ShownBranch(*row) for row in rows]
 
 
+def full_name(repository: git.Repository, revision: str) -> str:
+    """Find the ref that a typed revision names. '' if it names none, or several."""
+    asked = ("rev-parse", "--verify", "--quiet", "--symbolic-full-name", "--end-of-options", revision)
+    return git.output(repository, *asked, ok=(0, 1, 128))
+
+
 def upstream(repository: git.Repository, branch: str) -> str:
     """Find the ref that the branch with this short name tracks. '' for none."""
     rows = _rows(repository, ("upstream",), ("--count=1",), (f"refs/heads/{branch}",))

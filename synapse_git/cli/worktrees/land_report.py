@@ -21,11 +21,11 @@ _PROGRESS_EVERY_S = 30.0
 _MAX_LISTED_COMMITS = 10
 
 
-def invocation(context: Context, *, by_pr: bool = False) -> Invocation:
+def invocation(context: Context, *, by_pr: bool = False, is_rebase: bool = False) -> Invocation:
     """For work that reports to this command's output."""
     # Some agents run their commands in a terminal at which nobody sits.
     attended = sys.stdin is not None and sys.stdin.isatty() and not agent_names.by_agent(context.env)
-    report = _Report(context, by_pr=by_pr)
+    report = _Report(context, by_pr=by_pr, is_rebase=is_rebase)
     return Invocation(context, context.agent_option, worktree_setup.registry(context), report, attended)
 
 
@@ -55,8 +55,9 @@ def _summary(outcomes: Sequence[Outcome], main: str, *, by_pr: bool) -> str:
 class _Report:
     """The `Reporter` that prints."""
 
-    def __init__(self, context: Context, *, by_pr: bool) -> None:
+    def __init__(self, context: Context, *, by_pr: bool, is_rebase: bool) -> None:
         self._by_pr = by_pr
+        self._is_rebase = is_rebase
         self._context = context
 
     def message(self, text: str) -> None:
@@ -81,7 +82,10 @@ class _Report:
             Status.SKIPPED: f"skipped {name}",
         }[outcome.status]
         lines = outcome.notes
-        if outcome.status in (Status.LANDED, Status.PUSHED, Status.PLANNED):
+        if self._is_rebase:
+            headline = _rebase_headline(outcome)
+            lines = [*(f"new: {line}" for line in _first_commits(outcome.commits)), *lines]
+        elif outcome.status in (Status.LANDED, Status.PUSHED, Status.PLANNED):
             lines = [*_commit_lines(outcome.commits), *lines]
         if outcome.pull_request:
             lines = [*lines, f"{'opened' if outcome.opened else 'updated'} the pull request {outcome.pull_request}"]
@@ -119,6 +123,16 @@ class _Report:
         finally:
             if redraws:
                 draw("")
+
+
+def _rebase_headline(outcome: Outcome) -> str:
+    base, branch = repo_paths.show(outcome.branch), repo_paths.show(outcome.into)
+    return {
+        Status.LANDED: f"rebased {branch} on {base}, now at {outcome.commit[:7]}",
+        Status.ALREADY: f"nothing has come in: {branch} already has all of {base}",
+        Status.PLANNED: f"would rebase {branch} on {base}",
+        Status.FAILED: f"{branch} is not rebased on {base}",
+    }[outcome.status]
 
 
 def _commit_lines(commits: Sequence[UnmergedCommit]) -> Iterator[str]:

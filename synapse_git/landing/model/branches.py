@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import first_checkout, heads
 from synapse_git.merging import merged_branches
@@ -52,15 +52,27 @@ class Branch(NamedTuple):
 
 
 class Pull(NamedTuple):
-    """The checkout's branch ``local`` takes the fetched branch with the full name ``ref``."""
+    """The checkout's branch ``local`` takes the fetched branch with the full name ``ref``.
+
+    ``is_rebase``: by ``--rebase``. Then ``local`` may be detached, and ``ref`` may be any ref or a commit's id.
+    """
 
     local: Branch
     ref: str
+    is_rebase: bool = False
 
     @property
     def name(self) -> str:
         """Such as ``origin/main``."""
-        return self.ref.removeprefix(FETCHED)
+        return self.ref.removeprefix(FETCHED if self.is_fetched else _HEADS)
+
+    @property
+    def is_fetched(self) -> bool:
+        return self.ref.startswith(FETCHED)
+
+    @property
+    def rebase_command(self) -> str:
+        return f"synapse-git land --rebase {texts.shell_operand(self.name)}"
 
 
 def read(here: Checkout) -> dict[str, Branch]:

@@ -34,10 +34,13 @@ def mergeable(here: Checkout, branch: Branch, main: Branch) -> dict[str, bytes]:
     return merged
 
 
-def driver_settings(here: Checkout, paths: Collection[str], env: Mapping[str, str]) -> dict[str, str]:
+def driver_settings(
+    here: Checkout, paths: Collection[str], env: Mapping[str, str], *, is_checked: bool = True
+) -> dict[str, str]:
     """Git's settings under which it merges ``paths`` with our driver. Raises: CheckoutError.
 
     The driver is named in a copy of the user's own attributes file, so a driver that the repository names still wins.
+    ``is_checked``: the paths are `mergeable`. Otherwise the driver checks each commit by itself.
     """
     attributes = f"{state.folder(here)}/attributes"
     lines = [b"%s merge=%s\n" % (_pattern(path), _DRIVER.encode()) for path in paths]
@@ -47,6 +50,8 @@ def driver_settings(here: Checkout, paths: Collection[str], env: Mapping[str, st
         raise CheckoutError(f"cannot write to {state.folder(here)}: {error.strerror}") from error
     python = texts.shell(sys.executable).replace("%", "%%")
     command = f"{python} -I -m synapse_git.merging.changelog_driver %O %A %B"
+    if not is_checked:
+        command += " %L"
     return {"core.attributesFile": attributes, f"merge.{_DRIVER}.driver": command}
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 
 from synapse_git.base.claim_kinds import ClaimKind
@@ -15,7 +16,7 @@ from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch, Pull
 from synapse_git.landing.model.outcome import NotLanded
 from synapse_git.landing.stages import certain_failures, landing_question, permission, pull_plan
-from synapse_git.repo import git, guard_settings, mainlines, remotes
+from synapse_git.repo import git, guard_settings, mainlines, operations, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Landing
 from synapse_hub.guard.rules.model.scene import Scene
@@ -25,6 +26,12 @@ from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBr
 def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:
     """Where the words do not tell which branch is meant, `land` decides when it runs."""
     name = effect.names[0] if len(effect.names) == 1 else None
+    if effect.rebase:
+        # `land` itself reports a wrong base. A rebase that has stopped was judged when it began.
+        if name and not operations.is_rebasing(here.git_dir):
+            with suppress(UsageError):
+                yield from _pulled(scene, here, selection.rebase(here, branches.read(here), name))
+        return
     if name and (pull := selection.pull(here, branches.read(here), name)):
         yield from _pulled(scene, here, pull)
         return
@@ -69,14 +76,15 @@ def _pulled(scene: Scene, here: Checkout, pull: Pull) -> Iterator[Landing]:
     """Judge the landing of an upstream by the last fetch. `land` does that again when it runs."""
     agent = _applicant(scene, here)
     try:
-        plan = pull_plan.make(here, pull.local, pull.ref, agent)
+        plan = pull_plan.make(here, pull, agent)
     except NotLanded:
         return
     # Earlier steps do not count: the usual ones commit the agent's own lines and fetch, which seldom clears the way.
     if plan is None or _is_blocked(scene, here, plan.fetched, pull.local):
         return
     if question := pull_plan.question(here, plan, agent):
-        yield Landing(question.reason, "", question.ids, arguments=(plan.fetched.name,))
+        arguments = ("--rebase", pull.name) if pull.is_rebase else (pull.name,)
+        yield Landing(question.reason, "", question.ids, arguments=arguments)
 
 
 def _may_any_land(

@@ -52,7 +52,8 @@ def own_step(words: list[Word], directory: str) -> Step:
         case ["land", *names]:
             options = given.options
             by_pr = None if options.isdisjoint(("pr", "no-pr")) else "no-pr" not in options
-            lands = Lands(tuple(names), "all" in options, "into" in options, by_pr, given.values.get("into") or "")
+            base = given.values.get("into") or ""
+            lands = Lands(tuple(names), "all" in options, "into" in options, by_pr, base, rebase="rebase" in options)
             return Step("synapse-git land", directory, (lands,))
         case ["prepare"]:
             return Step("synapse-git prepare", directory, (Prepares("."),))

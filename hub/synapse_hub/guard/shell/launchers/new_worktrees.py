@@ -120,7 +120,7 @@ def _shared(effect: Effect, command: Command) -> Effect:
             return effect
         case Pushes(refspecs=refspecs, mirrors=mirrors) if mirrors or set(refspecs) - {"HEAD", "@"}:
             return effect
-        case Lands(names, everything) if names or everything:
+        case Lands(names, everything, rebase=False) if names or everything:
             return effect
         case TakesStash(entry, "pop"):
             return TakesStash(entry, "drop")  # its changes do not come back to the original

@@ -340,6 +340,7 @@ class Lands:
 
     ``pull_request``: None leaves it to the repository's setting.
     ``base``: the value of ``--into``, '' if there is none or only the shell knows it.
+    ``rebase``: nothing lands. The current branch is rebased on the one name.
     """
 
     names: tuple[str | None, ...] = ()
@@ -347,6 +348,7 @@ class Lands:
     into: bool = False
     pull_request: bool | None = None
     base: str = ""
+    rebase: bool = False
 
 
 @dataclass(frozen=True)

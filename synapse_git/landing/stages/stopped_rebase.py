@@ -1,0 +1,150 @@
+"""Let ``land --rebase`` stop at a conflict in the caller's own worktree, and go on when it is repeated.
+
+This is an ordinary rebase of Git's, so ``git rebase --abort`` and ``--continue`` work too. Our record of it is in Git's
+folder for that rebase, and ends with it.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from synapse_git.agents import agent_names
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.history import sharing
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Pull
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Reason
+from synapse_git.landing.model.steps import Done, Steps
+from synapse_git.landing.stages import combine, conflict_lines, people
+from synapse_git.landing.stages.pull_plan import PullPlan
+from synapse_git.repo import git, operations
+from synapse_git.repo.checkout import Checkout
+
+_RECORD = "rebase-merge/synapse-land"
+_MAX_RECORD_BYTES = 16_384
+# The script writes the record, since `land` may have been killed by then. It must not claim somebody else's rebase.
+_BEGIN = f"""
+[ -e "${{record%/*}}" ] && exit 1
+{combine.START_REBASE} && exit
+[ -d "${{record%/*}}" ] && printf '%s\\0%s\\0%s' "$ref" "$start" "$agent" >"$record"
+false"""
+_GO_ON = """
+export GIT_EDITOR=true
+git rebase --continue >&2"""
+_MARKED = "-G^(<<<<<<<|>>>>>>>)"
+
+
+class Stopped(NotLanded):
+    """The rebase is unfinished, and waits for the caller."""
+
+
+def check_may_stop(invocation: Invocation, pull: Pull, conflict: NotLanded) -> None:
+    """Raise ``conflict`` unless a stopped rebase would be in nobody's way. Raises: CheckoutError."""
+    here, caller = invocation.checkout, invocation.caller.agent
+    is_linked = here.git_dir != here.common_dir
+    if not is_linked or not all(agent_names.related(name, caller) for name in people.people_in(invocation, here.root)):
+        conflict.fix = f"Nothing has changed. {conflict.fix}"
+        raise conflict
+    if edited := _states(here):
+        conflict.fix = (
+            f"Nothing has changed, because of uncommitted edits in {_names([*edited])}. "
+            f"Commit them, and it will stop at the conflict for you to resolve: {pull.rebase_command}"
+        )
+        raise conflict
+
+
+def begin(invocation: Invocation, steps: Steps, pull: Pull, plan: PullPlan) -> None:
+    """Rebase in the checkout itself. Raises: Stopped, NotLanded, CheckoutError."""
+    here = invocation.checkout
+    combine.protect_ignored(here, plan.local, plan.fetched)
+    given = {"base": plan.fetched.commit, "last": plan.cut, "record": f"{here.git_dir}/{_RECORD}"}
+    given |= {"ref": pull.ref, "start": plan.local.commit, "agent": invocation.caller.agent}
+    done = _with_driver(here, steps).run(here.root, _BEGIN, **given)
+    _check_finished(here, pull, done)
+
+
+def own_start(invocation: Invocation, pull: Pull) -> str:
+    """Find the commit from which the caller's stopped rebase began; '' if it has none here.
+
+    Raises: NotLanded, if that rebase is for another base; CheckoutError.
+    """
+    here = invocation.checkout
+    try:
+        ref, start, agent = os.fsdecode(files.read(f"{here.git_dir}/{_RECORD}", _MAX_RECORD_BYTES)).split("\0")
+    except (OSError, ValueError):
+        return ""
+    if not agent_names.related(agent, invocation.caller.agent):
+        return ""
+    if ref != pull.ref and git.commit_id(here.root, pull.ref) != operations.rebase_base(here.git_dir):
+        stopped = pull._replace(ref=ref)
+        fix = f"Finish it first: {stopped.rebase_command}    Or give it up: git rebase --abort"
+        raise NotLanded(Reason.BUSY, f"its rebase on {repo_paths.show(stopped.name)} is unfinished", fix)
+    return start
+
+
+def check_resolved(here: Checkout, pull: Pull, start: str) -> None:
+    """Raise Stopped if a file still has conflict markers, or is not staged. Raises: CheckoutError."""
+    onto = operations.rebase_base(here.git_dir)
+    # The markers may be staged or committed by now. But the branch may add such lines on purpose, as in a test.
+    listed = git.output(here.root, "diff-index", "-z", "--name-only", _MARKED, onto, "--")
+    intended = branches.changes(here, _MARKED, "--merge-base", onto, start)
+    if marked := sorted(set(listed.split("\0")[:-1]).difference(intended)):
+        raise _stopped(here, pull, f"conflict markers are left in {_names(marked)}", marked)
+    if unstaged := [path for path, state in _states(here).items() if state[1] != " "]:
+        raise _stopped(here, pull, f"your resolution is not staged in {_names(unstaged)}", unstaged)
+
+
+def go_on(here: Checkout, steps: Steps, pull: Pull) -> None:
+    """Commit the staged resolution, and copy the remaining commits. Raises: Stopped, NotLanded, CheckoutError."""
+    done = _with_driver(here, steps).run(here.root, _GO_ON)
+    _check_finished(here, pull, done)
+
+
+def _with_driver(here: Checkout, steps: Steps) -> Steps:
+    from synapse_git.landing.stages import changelog_entries  # loads pygit2
+
+    changelogs = set(filter(sharing.is_changelog, git.output(here.root, "ls-files", "-z").split("\0")))
+    return steps.with_settings(changelog_entries.driver_settings(here, changelogs, steps.env, is_checked=False))
+
+
+def _check_finished(here: Checkout, pull: Pull, done: Done) -> None:
+    if done.ok:
+        return
+    if not os.path.exists(f"{here.git_dir}/{_RECORD}"):
+        raise NotLanded(Reason.GIT, "Git could not rebase it", "Mend that, then land again", output=done.errors)
+    if unmerged := [path for path, state in _states(here).items() if state in conflict_lines.UNMERGED]:
+        raise _stopped(here, pull, f"it has stopped at a conflict in {_names(unmerged)}", unmerged)
+    fix = f"Mend that, then repeat this, which goes on: {pull.rebase_command}\n  To give up: git rebase --abort"
+    raise Stopped(Reason.GIT, "Git has stopped in the middle", fix, output=done.errors)
+
+
+def _stopped(here: Checkout, pull: Pull, detail: str, paths: Sequence[str]) -> Stopped:
+    states = _states(here)
+    lines = conflict_lines.of_files(here.root, {path: states.get(path, "") for path in paths})
+    # From the top, so that the command works in any directory.
+    operands = " ".join(texts.shell(f":/{path}") for path in paths)
+    fix = (
+        f"The side of HEAD has {repo_paths.show(pull.name)}, and the other side is your commit. "
+        "Resolve the files, stage them, and repeat the command, which goes on:\n"
+        f"    git add {operands} && {pull.rebase_command}\n"
+        "  To give up: git rebase --abort"
+    )
+    return Stopped(Reason.CONFLICT, detail, fix, paths=paths, output=lines)
+
+
+def _states(here: Checkout) -> dict[str, str]:
+    """Map each changed tracked file to its two letters in ``git status``."""
+    options = ("--porcelain", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=dirty")
+    states = {}
+    for entry in git.output(here.root, "status", *options).split("\0")[:-1]:
+        state, path = entry[:2], entry[3:]
+        is_moved_submodule = state == " M" and os.path.isdir(f"{here.root}/{path}")  # no obstacle for Git
+        if not is_moved_submodule:
+            states[path] = state
+    return states
+
+
+def _names(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)], 10)

@@ -1,0 +1,184 @@
+"""`land --rebase BASE` updates the current branch, and may stop at a conflict in a worktree of one's own."""
+
+import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+
+REBASE = "synapse-git land --rebase origin/main"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _hooks(account):
+    account.done("synapse-git", "agents", "install", "claude", "--user")
+
+
+@pytest.fixture
+def cart(project):
+    """A worktree that tracks origin/main."""
+    project.commit("seq 20 >n; echo '- old' >NEWS")
+    project.sh("git clone -q . ../up; git -C ../up config receive.denyCurrentBranch updateInstead")
+    project.sh("git remote add origin ../up; git remote set-url origin $(cd ../up; pwd); git fetch -q")
+    project.sh("git branch -qu origin/main; git worktree add -q ../cart -b cart origin/main")
+    return project.root.parent / "cart"
+
+
+def upstream(project, script):
+    project.sh(f"(cd ../up; {script}; git add -A; git commit -qm theirs); git fetch -q")
+
+
+def commit(project, root, script, subject="mine"):
+    project.sh(f"{script}; git add -A; git commit -qm {subject}", root)
+
+
+def change(line, word):
+    return f"sed '{line}s/.*/{word}/' n >new; mv new n"
+
+
+def conflict(project, root):
+    commit(project, root, change(10, "mine"))
+    upstream(project, change(10, "theirs"))
+
+
+def working(project, root):
+    agent = SimulatedAgent.started(project.box, root, route=OwnProcess)
+    agent.event("UserPromptSubmit", prompt="work")
+    return agent
+
+
+def rebase(project, root, *arguments, **given):
+    return project.outcome("--rebase", *(arguments or ["origin/main"]), cwd=root, **given)
+
+
+def test_it_lists_what_has_come_in_and_keeps_both_entries_and_uncommitted_edits(project, cart):
+    commit(project, cart, "echo '- mine' >>NEWS")
+    upstream(project, f"echo '- theirs' >>NEWS; {change(1, 'theirs')}")
+    project.sh("echo edit >>n", cart)
+    before = project.at("cart")
+    plan = rebase(project, cart, "origin/main", "--dry-run")
+    assert (plan["status"], [one["subject"] for one in plan["commits"]]) == ("planned", ["theirs"])
+    assert project.at("cart") == before
+
+    printed = project.sh(REBASE, cart)
+    assert printed.startswith("rebased cart on origin/main")
+    assert f'new: {project.at("origin/main")[:7]}' in printed
+    assert project.at("cart^") == project.at("origin/main")
+    assert project.sh("cat NEWS; git diff --numstat; git stash list", cart) == "- old\n- theirs\n- mine\n1\t0\tn"
+    assert project.sh(REBASE, cart).startswith("nothing has come in")
+
+
+def test_a_local_base_stays_where_it_is_and_has_no_fork_point(project, cart):
+    project.commit("echo handed >handed")
+    project.sh("git reset -q --hard main; git branch -qu main", cart)
+    project.sh("git reset -q --hard HEAD^")
+    project.commit("echo other >other")
+    main = project.at("main")
+    assert rebase(project, cart, "main")["status"] == "landed"
+    assert project.at("main") == project.at("cart^") == main
+    assert "handed" in project.files("cart")
+
+
+def test_it_refuses_pushed_commits_a_long_lived_branch_and_wrong_words(project, cart):
+    commit(project, cart, "echo mine >mine")
+    project.sh("git push -q origin cart", cart)
+    upstream(project, "echo theirs >theirs")
+    before = project.at("cart main")
+    assert "pushed to origin/cart" in rebase(project, cart)["detail"]
+    assert "long-lived" in rebase(project, project.root, "cart")["detail"]
+    for words in ([], ["nothing"], ["main", "cart"], ["main", "--pr"], ["--all"]):
+        assert project.land("--rebase", *words, cwd=cart).code == 2
+    assert project.at("cart main") == before
+    assert rebase(project, project.root)["status"] == "landed"
+
+
+def test_a_conflict_stops_in_place_and_the_repeat_says_what_is_missing(project, cart):
+    conflict(project, cart)
+    commit(project, cart, "echo '- mine' >>NEWS", "entry")
+    upstream(project, "echo '- theirs' >>NEWS")
+    project.sh("git config color.ui always; git config core.editor false")
+    stopped = project.land("--rebase", "origin/main", cwd=cart)
+    assert stopped.code == 1
+    assert "|    9: 9\n  |   10: <<<<<<< HEAD\n  |   11: theirs\n  |   12: =======\n  |   13: mine\n" in stopped.text
+    assert "\x1b" not in stopped.text
+    print(stopped.text)
+
+    assert rebase(project, cart)["detail"] == "conflict markers are left in n"
+    project.sh("git add n", cart)
+    assert rebase(project, cart)["detail"] == "conflict markers are left in n"
+    project.sh(f"seq 20 >n; {change(10, 'both')}", cart)
+    assert rebase(project, cart)["detail"] == "your resolution is not staged in n"
+    assert "on origin/main is unfinished" in rebase(project, cart, "main")["detail"]
+
+    upstream(project, "echo later >later")
+    (printed,) = [line for line in stopped.text.splitlines() if "git add" in line]
+    print(project.sh(printed, cart / "src"))
+    assert project.at("cart~2") == project.at("origin/main")
+    assert project.sh("cat NEWS; git log -2 --format=%s", cart) == "- old\n- theirs\n- mine\nentry\nmine"
+
+
+def test_another_conflict_in_a_changelog_is_marked_and_gits_own_commands_work(project, cart):
+    commit(project, cart, "echo '- mine' >>NEWS")
+    upstream(project, "printf '# 1.0\\n- theirs\\n' >>NEWS")
+    before = project.at("cart")
+    assert "   6: - mine" in rebase(project, cart)["output"]
+    project.sh("git rebase --abort", cart)
+    assert project.at("cart") == before
+    rebase(project, cart)
+    project.sh("echo both >NEWS; git add NEWS; GIT_EDITOR=true git rebase --continue", cart)
+    assert rebase(project, cart)["status"] == "already"
+
+
+def test_it_does_not_go_on_with_a_rebase_of_somebody_else(project, cart):
+    conflict(project, cart)
+    project.sh("! git rebase origin/main; echo both >n; git add n", cart)
+    assert rebase(project, cart)["reason"] == "busy"
+    project.sh("git rebase --abort", cart)
+    assert rebase(project, cart, agent="ann")["reason"] == "conflict"
+    project.sh("echo both >n; git add n", cart, agent="ann")
+    assert rebase(project, cart, agent="bob")["reason"] == "busy"
+    assert rebase(project, cart, "origin/main", "--dry-run", agent="ann")["status"] == "planned"
+    assert rebase(project, cart, agent="ann")["status"] == "landed"
+
+
+@pytest.mark.parametrize("obstacle", ["first checkout", "edit", "agent"])
+def test_elsewhere_a_conflict_changes_nothing(project, cart, obstacle):
+    root = project.root if obstacle == "first checkout" else cart
+    conflict(project, root)
+    if obstacle == "edit":
+        project.sh("echo edit >>NEWS", root)
+    agents = [working(project, root)] if obstacle == "agent" else []
+    before = project.status(root)
+    outcome = rebase(project, root)
+    assert (outcome["reason"], outcome["paths"]) == ("conflict", ["n"])
+    assert outcome["fix"].startswith("Nothing has changed")
+    assert project.status(root) == before
+    for agent in agents:
+        agent.exit()
+
+
+@pytest.mark.parametrize("base", ["origin/main", "main"])
+def test_an_agent_repeats_its_whole_line_and_is_neither_asked_nor_warned(project, cart, base):
+    project.tests("false")
+    neighbour, agent = working(project, project.root), working(project, cart)
+    neighbour.write("theirs")
+    line = f"git fetch -q; git add -A && git commit -qm mine && synapse-git land --rebase {base}"
+    line += " && git push -q origin HEAD:main"
+    agent.edit("n", "10\n", "mine\n")
+    upstream(project, change(10, "theirs"))
+    project.sh("git merge -q --ff-only origin/main")
+    agent.heard_by_next_call()
+
+    calls = [agent.run(line, check=False)]
+    assert "<<<<<<< HEAD" in calls[0].result.text
+    calls += [agent.write("n", "both\n"), agent.run(line)]
+    assert project.sh("git log -2 --format=%s origin/main; git show origin/main:n") == "mine\ntheirs\nboth"
+    agent.write("more")
+    upstream(project, "echo later >later")
+    project.sh("git merge -q --ff-only origin/main")
+    calls += [agent.run(line), agent.run("true"), agent.event("Stop")]
+    print(*(call.result.text for call in calls if hasattr(call.result, "text")))
+    assert [call.reason + call.told + call.shown for call in calls] == [""] * len(calls)
+    assert project.status(cart) == "## cart...origin/main"
+    print(project.sh("synapse-git status; synapse-git log; synapse-git recover || true", cart), neighbour.heard_by_next_call())
+    neighbour.exit()
+    agent.exit()
