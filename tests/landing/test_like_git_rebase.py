@@ -24,7 +24,7 @@ exec {git} "$@"
 KILLED_AT = ("worktree add", "rebase --quiet", "read-tree -m -u", "update-ref -m", "rebase --continue", "ls-files -z")
 
 
-def commits(dice, count, lines):
+def commits(dice, count, lines, entries=0.6):
     """Make a script for commits that add a file or change one of ``lines``, and may add a changelog entry."""
     script = ["true"]
     for _ in range(count):
@@ -33,7 +33,7 @@ def commits(dice, count, lines):
             script.append(f"echo {word} >{word}")
         else:
             script.append(f"sed '{dice.choice(lines)}s/.*/{word}/' n >new; mv new n")
-        if dice.random() < 0.6:
+        if dice.random() < entries:
             script.append(f"echo '- {word}' >>NEWS")
         script.append(f"git add -A; git commit -qm {word}")
     return "; ".join(script)
@@ -43,7 +43,8 @@ def make_history(project, dice, case):
     """Make the worktree ``work``, and move its base. Return the arguments of the `git rebase` that must be equal."""
     own_lines = (5, 10) if "conflicts" in case else (20, 25)
     project.commit("seq 40 >n; echo '- old' >NEWS")
-    project.sh(f"git clone -q . ../up; cd ../up; {commits(dice, 2, (30,))}")
+    # A reset may remove these commits. An entry that is removed beside a new one is a conflict, as it is for Git.
+    project.sh(f"git clone -q . ../up; cd ../up; {commits(dice, 2, (30,), entries=0)}")
     project.sh("git remote add origin ../up; git pull -q --ff-only origin main")
     start = "--detach" if "detached" in case else "-b work"
     project.sh(f"git worktree add -q {start} ../work origin/main; cd ../work; {commits(dice, 4, own_lines)}")

@@ -61,7 +61,7 @@ def test_it_lists_what_has_come_in_and_keeps_both_entries_and_uncommitted_edits(
 
     printed = project.sh(REBASE, cart)
     assert printed.startswith("rebased cart on origin/main")
-    assert f'new: {project.at("origin/main")[:7]}' in printed
+    assert f"new: {project.at('origin/main')[:7]}" in printed
     assert project.at("cart^") == project.at("origin/main")
     assert project.sh("cat NEWS; git diff --numstat; git stash list", cart) == "- old\n- theirs\n- mine\n1\t0\tn"
     assert project.sh(REBASE, cart).startswith("nothing has come in")
@@ -100,7 +100,6 @@ def test_a_conflict_stops_in_place_and_the_repeat_says_what_is_missing(project, 
     assert stopped.code == 1
     assert "|    9: 9\n  |   10: <<<<<<< HEAD\n  |   11: theirs\n  |   12: =======\n  |   13: mine\n" in stopped.text
     assert "\x1b" not in stopped.text
-    print(stopped.text)
 
     assert rebase(project, cart)["detail"] == "conflict markers are left in n"
     project.sh("git add n", cart)
@@ -111,9 +110,36 @@ def test_a_conflict_stops_in_place_and_the_repeat_says_what_is_missing(project, 
 
     upstream(project, "echo later >later")
     (printed,) = [line for line in stopped.text.splitlines() if "git add" in line]
-    print(project.sh(printed, cart / "src"))
+    project.sh(printed, cart / "src")
     assert project.at("cart~2") == project.at("origin/main")
     assert project.sh("cat NEWS; git log -2 --format=%s", cart) == "- old\n- theirs\n- mine\nentry\nmine"
+
+
+def test_an_earlier_commit_keeps_its_message_when_the_whole_line_is_repeated(project, cart):
+    conflict(project, cart)
+    agent = working(project, cart)
+    agent.write("second")
+    line = f"git add -A && git commit -qm second && {REBASE}"
+    agent.run(line, check=False)
+    agent.write("n", "both\n")
+    assert agent.run(line).told == ""
+    assert project.sh("git log -3 --format=%s; cat n", cart) == "second\nmine\ntheirs\nboth"
+    agent.exit()
+
+
+def test_an_agent_may_give_up_its_rebase_and_needs_approval_only_where_a_pull_does(project, cart):
+    conflict(project, cart)
+    agent, before = working(project, cart), project.at("cart")
+    agent.run(REBASE, check=False)
+    assert agent.run("git rebase --abort").reason == ""
+    assert project.at("cart") == before
+    project.sh("git config synapse.land.agents ask")
+    assert "synapse.land.agents" in agent.dry_run(REBASE).question
+    assert "<<<<<<<" in agent.run(REBASE, yes=True, check=False).result.text
+    agent.write("n", "both\n")
+    agent.run(f"git add -u && {REBASE}")
+    assert project.at("cart^") == project.at("origin/main")
+    agent.exit()
 
 
 def test_another_conflict_in_a_changelog_is_marked_and_gits_own_commands_work(project, cart):
@@ -140,11 +166,13 @@ def test_it_does_not_go_on_with_a_rebase_of_somebody_else(project, cart):
     assert rebase(project, cart, agent="ann")["status"] == "landed"
 
 
-@pytest.mark.parametrize("obstacle", ["first checkout", "edit", "agent"])
+@pytest.mark.parametrize("obstacle", ["first checkout", "edit", "detached edit", "agent"])
 def test_elsewhere_a_conflict_changes_nothing(project, cart, obstacle):
     root = project.root if obstacle == "first checkout" else cart
     conflict(project, root)
-    if obstacle == "edit":
+    if "detached" in obstacle:
+        project.sh("git switch -q --detach", root)
+    if "edit" in obstacle:
         project.sh("echo edit >>NEWS", root)
     agents = [working(project, root)] if obstacle == "agent" else []
     before = project.status(root)
@@ -176,9 +204,9 @@ def test_an_agent_repeats_its_whole_line_and_is_neither_asked_nor_warned(project
     upstream(project, "echo later >later")
     project.sh("git merge -q --ff-only origin/main")
     calls += [agent.run(line), agent.run("true"), agent.event("Stop")]
-    print(*(call.result.text for call in calls if hasattr(call.result, "text")))
     assert [call.reason + call.told + call.shown for call in calls] == [""] * len(calls)
     assert project.status(cart) == "## cart...origin/main"
-    print(project.sh("synapse-git status; synapse-git log; synapse-git recover || true", cart), neighbour.heard_by_next_call())
+    assert project.sh("synapse-git recover", cart).startswith("No loss")
+    assert "landed" not in neighbour.heard_by_next_call()
     neighbour.exit()
     agent.exit()

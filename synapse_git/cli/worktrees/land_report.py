@@ -127,8 +127,9 @@ class _Report:
 
 def _rebase_headline(outcome: Outcome) -> str:
     base, branch = repo_paths.show(outcome.branch), repo_paths.show(outcome.into)
+    news = texts.count(len(outcome.commits), "new commit")
     return {
-        Status.LANDED: f"rebased {branch} on {base}, now at {outcome.commit[:7]}",
+        Status.LANDED: f"rebased {branch} on {base} ({news}), now at {outcome.commit[:7]}",
         Status.ALREADY: f"nothing has come in: {branch} already has all of {base}",
         Status.PLANNED: f"would rebase {branch} on {base}",
         Status.FAILED: f"{branch} is not rebased on {base}",

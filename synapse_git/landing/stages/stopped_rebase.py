@@ -19,7 +19,7 @@ from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Done, Steps
 from synapse_git.landing.stages import combine, conflict_lines, people
 from synapse_git.landing.stages.pull_plan import PullPlan
-from synapse_git.repo import git, operations
+from synapse_git.repo import commit_lists, git, operations, refs
 from synapse_git.repo.checkout import Checkout
 
 _RECORD = "rebase-merge/synapse-land"
@@ -32,6 +32,7 @@ _BEGIN = f"""
 false"""
 _GO_ON = """
 export GIT_EDITOR=true
+[ -z "$original" ] || git commit --quiet --amend --only --allow-empty --no-verify -C "$original" >&2 || exit
 git rebase --continue >&2"""
 _MARKED = "-G^(<<<<<<<|>>>>>>>)"
 
@@ -96,10 +97,23 @@ def check_resolved(here: Checkout, pull: Pull, start: str) -> None:
         raise _stopped(here, pull, f"your resolution is not staged in {_names(unstaged)}", unstaged)
 
 
-def go_on(here: Checkout, steps: Steps, pull: Pull) -> None:
+def go_on(here: Checkout, steps: Steps, pull: Pull, start: str) -> None:
     """Commit the staged resolution, and copy the remaining commits. Raises: Stopped, NotLanded, CheckoutError."""
-    done = _with_driver(here, steps).run(here.root, _GO_ON)
+    done = _with_driver(here, steps).run(here.root, _GO_ON, original=_misnamed_commit(here, start))
     _check_finished(here, pull, done)
+
+
+def _misnamed_commit(here: Checkout, start: str) -> str:
+    """Find the commit at which Git has stopped, if its resolution was committed with the message of ``start``.
+
+    That happens when an agent repeats its whole line, with the ``git commit -m`` of its last commit. '' otherwise.
+    """
+    stopped_at = refs.pseudo_ref(here.git_dir, "REBASE_HEAD")
+    if stopped_at == start:
+        return ""
+    (last,) = commit_lists.describe(here.root, start, ancestors=False)
+    is_repeated = [entry.message for entry in refs.head_log(here.git_dir, 1)] == [f"commit: {last.subject}"]
+    return stopped_at if is_repeated else ""
 
 
 def _with_driver(here: Checkout, steps: Steps) -> Steps:
@@ -123,12 +137,10 @@ def _check_finished(here: Checkout, pull: Pull, done: Done) -> None:
 def _stopped(here: Checkout, pull: Pull, detail: str, paths: Sequence[str]) -> Stopped:
     states = _states(here)
     lines = conflict_lines.of_files(here.root, {path: states.get(path, "") for path in paths})
-    # From the top, so that the command works in any directory.
-    operands = " ".join(texts.shell(f":/{path}") for path in paths)
     fix = (
         f"The side of HEAD has {repo_paths.show(pull.name)}, and the other side is your commit. "
         "Resolve the files, stage them, and repeat the command, which goes on:\n"
-        f"    git add {operands} && {pull.rebase_command}\n"
+        f"    git add -u && {pull.rebase_command}\n"
         "  To give up: git rebase --abort"
     )
     return Stopped(Reason.CONFLICT, detail, fix, paths=paths, output=lines)
