@@ -56,7 +56,10 @@ def _marked_lines(path: str) -> Iterator[str]:
 def _as_text(line: str) -> str:
     """Escape what a terminal would obey. Tabs and spaces stay, since an edit must match them."""
     text = line.removesuffix("\r")
-    shown = [one if one == "\t" or one.isprintable() else texts.said(one) for one in text[:_MAX_LINE_CHARACTERS]]
+    shown = []
+    for character in text[:_MAX_LINE_CHARACTERS]:
+        is_safe = character == "\t" or character.isprintable()
+        shown.append(character if is_safe else texts.said(character))
     if len(text) > _MAX_LINE_CHARACTERS:
         shown.append("…")
     return "".join(shown)

@@ -27,14 +27,16 @@ def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Itera
     """Where the words do not tell which branch is meant, `land` decides when it runs."""
     name = effect.names[0] if len(effect.names) == 1 else None
     if effect.rebase:
-        # `land` itself reports a wrong base. A rebase that has stopped was judged when it began.
-        if name and not operations.is_rebasing(here.git_dir):
-            with suppress(UsageError):
-                yield from _pulled(scene, here, selection.rebase(here, branches.read(here), name))
-        return
+        return _rebased(scene, here, name)
     if name and (pull := selection.pull(here, branches.read(here), name)):
-        yield from _pulled(scene, here, pull)
-        return
+        return _pulled(scene, here, pull)
+    return _landed_branches(scene, here, directory, effect, name)
+
+
+def _landed_branches(
+    scene: Scene, here: Checkout, directory: str, effect: Lands, name: str | None
+) -> Iterator[Landing]:
+    """Judge the landing of local branches. ``name``: the only operand, if there is exactly one."""
     if permission.is_unrestricted(here):
         return
     by_pr = remotes.uses_pull_requests(here.settings) if effect.pull_request is None else effect.pull_request
@@ -70,6 +72,13 @@ def _arguments(effect: Lands) -> tuple[str, ...]:
     if effect.into:
         words += ["--into", effect.base or "BRANCH"]
     return (*words, *(name or "BRANCH" for name in effect.names))
+
+
+def _rebased(scene: Scene, here: Checkout, base: str | None) -> Iterator[Landing]:
+    """Judge ``land --rebase`` as a pull. A rebase that has stopped was judged when it began."""
+    if base and not operations.is_rebasing(here.git_dir):
+        with suppress(UsageError):  # `land` says what is wrong with the base
+            yield from _pulled(scene, here, selection.rebase(here, branches.read(here), base))
 
 
 def _pulled(scene: Scene, here: Checkout, pull: Pull) -> Iterator[Landing]:
