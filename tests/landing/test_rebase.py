@@ -134,7 +134,8 @@ def test_an_agent_may_give_up_its_rebase_and_needs_approval_only_where_a_pull_do
     assert agent.run("git rebase --abort").reason == ""
     assert project.at("cart") == before
     project.sh("git config synapse.land.agents ask")
-    assert "synapse.land.agents" in agent.dry_run(REBASE).question
+    assert "needs the user's yes" in agent.run(REBASE, check=False).result.text
+    assert project.status(cart).startswith("## cart")
     assert "<<<<<<<" in agent.run(REBASE, yes=True, check=False).result.text
     agent.write("n", "both\n")
     agent.run(f"git add -u && {REBASE}")
