@@ -1,0 +1,70 @@
+"""Which staged files still have the markers of their conflict."""
+
+import os
+import subprocess
+
+import pytest
+
+from synapse_git.repo import checkout, left_markers
+
+SETUP = r"""
+git init -q -b main . && git config user.name Ana && git config user.email ana@example.com
+change() { printf "$TOP$1$END" >'a b' && git add . && git commit -qm "$1"; }
+change base && git switch -qc side && change one && git switch -q main && change second && change third
+"""
+EXAMPLE = r"<<<<<<< HEAD\nx\n=======\ny\n>>>>>>> topic\n\n"
+MERGE = "git merge side; git add ."
+RESOLVE = r"""printf "${TOP}both$END" >'a b'; git add ."""
+
+
+def found(root, script, top=r"top\n", end=r"\n"):
+    env = {"PATH": os.environ["PATH"], "HOME": str(root), "GIT_CONFIG_NOSYSTEM": "1", "TOP": top, "END": end}
+    subprocess.run(["sh", "-c", SETUP + script], cwd=root, env=env, capture_output=True, check=False)
+    return left_markers.find(checkout.find(str(root), env))
+
+
+@pytest.mark.parametrize(
+    "conflict",
+    [
+        "git merge side",
+        "git merge --squash side",
+        "git -c merge.conflictStyle=diff3 merge side",
+        "git rebase side",
+        "git cherry-pick side",
+        "git revert HEAD~",
+        "change fourth; git reset -q HEAD~; git stash; change fifth; git stash pop",
+        "change fourth; git reset -q HEAD~; git stash; printf \"${TOP}new$END\" >'a b'; git add .; git stash pop",
+        "echo '* conflict-marker-size=3' >.git/info/attributes; git merge side",
+        "echo '* conflict-marker-size=32' >.git/info/attributes; git merge side",
+    ],
+)
+def test_markers_are_found_whatever_caused_the_conflict(tmp_path, conflict):
+    assert found(tmp_path, f"{conflict}; git add .") == [("a b", 2)]
+
+
+def test_markers_are_found_with_windows_line_ends(tmp_path):
+    assert found(tmp_path, f"git merge side; grep -v '^[<>]' 'a b' >c; mv c 'a b'; {MERGE}", r"top\r\n", r"\r\n") == [
+        ("a b", 3)
+    ]
+
+
+def test_an_example_in_the_file_does_not_hide_a_real_conflict(tmp_path):
+    assert found(tmp_path, MERGE, EXAMPLE) == [("a b", 11)]
+
+
+@pytest.mark.parametrize("top", [r"top\n", EXAMPLE, r"Changes\n=======\n"])
+def test_lines_that_a_side_had_are_no_markers(tmp_path, top):
+    assert found(tmp_path, f"git merge side; {RESOLVE}", top) == []
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        f"git merge side; {RESOLVE}; printf '{EXAMPLE}' >other; git add .",
+        f"git merge side; {RESOLVE}; git commit -qm merged; printf '{EXAMPLE}' >>'a b'; git add .",
+        f"{MERGE}; git commit -qm 'with markers'; echo more >>'a b'; git add .",
+    ],
+    ids=["another file", "after the merge", "committed already"],
+)
+def test_only_the_present_conflict_counts(tmp_path, script):
+    assert found(tmp_path, script) == []
