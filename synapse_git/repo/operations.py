@@ -100,6 +100,14 @@ def merged_heads(git_dir: str) -> list[str]:
     return []
 
 
+def picked_commit(git_dir: str) -> str:
+    """The commit that a cherry-pick or a rebase is copying now; '' if there is none."""
+    if picked := refs.pseudo_ref(git_dir, "CHERRY_PICK_HEAD"):
+        return picked
+    # Git can leave REBASE_HEAD behind after the rebase.
+    return refs.pseudo_ref(git_dir, "REBASE_HEAD") if is_rebasing(git_dir) else ""
+
+
 def detached_at(git_dir: str) -> float:
     """When the unfinished rebase or bisection began, in Unix seconds; 0.0 if there is none."""
     written_once = ("rebase-merge/onto", "rebase-apply/onto", "BISECT_START")

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import checkout, commit_lists, git, refs, uncommitted
+from synapse_git.repo import checkout, commit_lists, git, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 
 _NAMES = ("-z", "--name-only", "--no-renames", "--no-relative", "--ignore-submodules=none")
@@ -141,11 +141,21 @@ def staged_as_merged(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
     return {*committed(env, picked)} - {*(_split(git.run([*_STAGED, result, "--"], env)) if result else ())}
 
 
+def as_picked(env: Mapping[str, str], git_dir: str, commit: str = "") -> frozenset[str]:
+    """List the files that a running pick or rebase takes from the picked commit exactly as they are there.
+
+    ``commit``: the result of the pick, or '' if that is still in the index. Raises: CheckoutError.
+    """
+    picked = operations.picked_commit(git_dir)
+    if not picked:
+        return frozenset()
+    differing = between(env, picked, commit) if commit else staged_since(env, picked)
+    return _each(_IN_TREE, [f"{picked}^!"], env).difference(differing)
+
+
 def conflicted(directory: str) -> frozenset[str]:
     """Where a merge, rebase or the like that is under way met conflicts, resolved or not."""
-    asked, env = ["-C", directory, "ls-files", "-z", "--full-name"], git.scrubbed(os.environ)
-    listed = (git.run([*asked, kind, ":/"], env) for kind in ("--unmerged", "--resolve-undo"))
-    return frozenset(line.partition("\t")[2] for found in listed for line in _split(found))
+    return frozenset(left_markers.conflicts(directory))
 
 
 def in_tree(paths: Sequence[str], here: Checkout) -> list[str]:

@@ -54,9 +54,9 @@ class RefCheck:
                 continue
             changed = changed_paths.brought_in(call.git_env(), here, update.ref, update.old, update.new)
             if changed.paths:
-                change = ProposedChange(
-                    author, there, guard_settings.of(there), Action.REF, changed, bool(overrides.reason(call.env))
-                )
+                policy, overriding = guard_settings.of(there), bool(overrides.reason(call.env))
+                as_picked = changed_paths.as_picked(call.git_env(), there.git_dir, update.new)
+                change = ProposedChange(author, there, policy, Action.REF, changed, overriding, as_picked=as_picked)
                 with self._log.refusals(author.name, there, Action.REF):
                     told += self._checks.enforce(call, self._checks.inspect_move(call, change, update.new))
         return told
