@@ -54,7 +54,7 @@ def numbered(blocks: Sequence[ChangedBlock], lines: Sequence[bytes], most: int) 
     for index in shown:
         if rows and index - 1 not in shown:
             rows.append("…")
-        rows.append(f"{index + 1}|{_printable(lines[index])}")
+        rows.append(f"{index + 1}|{printable(lines[index])}")
     if rest := wanted[most:]:
         rows.append(f"Not shown: {texts.count(len(rest), 'more line')} of the changed places.")
     return rows
@@ -75,7 +75,7 @@ def _trigrams(text: bytes) -> set[tuple[bytes, ...]]:
     return set(zip(tokens, tokens[1:], tokens[2:], strict=False))
 
 
-def _printable(line: bytes) -> str:
+def printable(line: bytes) -> str:
     """Escape control characters. Tabs and blanks stay, because the retry has to quote them."""
     text = line_matching.without_end(line).decode(errors="replace")
     if len(text) > _MAX_COLUMNS:

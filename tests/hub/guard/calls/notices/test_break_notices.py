@@ -115,6 +115,7 @@ def test_the_page_serves_the_other_sides_lines(box, agents):
 def test_a_notice_offers_no_diff_of_an_earlier_break(agents):
     ana, ben = agents
     ana.edit("tax.py", "RATE", "SHARE")
+    ana.run("git commit -qam renames")
     assert ":/cart.py" in ben.write("bill.py", BILL).told
     told = ben.write("vat.py", "from tax import RATE\n").told
     assert ":/tax.py" in told and ":/cart.py" not in told

@@ -29,7 +29,8 @@ def test_both_are_told_once_of_each_file(box, agents):
     assert ben.edit("far", "line 25\n", "ben\n").told == ""
     later = ben.edit("near", "line 10\n", "ben\n").told
     assert "will conflict with branch ana (claude-1)" in later
-    assert "near, line 10: both change" in later and "tell the user" in later
+    assert "near, line 10: both change" in later and "\n    10|ana\n" in later
+    assert later.endswith("resolve this when you update your branch.") and "user" not in later
     earlier = ana.edit("near", "line 1\n", "one\ntwo\n").told
     assert "near, line 11." in earlier and earlier.endswith("You need not do anything.")
     assert len(earlier.removeprefix("Your edit was made.\n").splitlines()) == 1
@@ -49,11 +50,12 @@ def test_both_are_told_once_of_each_file(box, agents):
 def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box, agents):
     ana, ben = agents
     ana.run("echo ana >>near; git commit -qam ana")
-    assert "Put yours elsewhere" in ben.run_script("echo ben >>near").told
+    assert "31|ana" in ben.run_script("echo ben >>near").told
     box.stop_hub()
     box.done("synapse-git", "hub", "start")
     assert ben.run("git add near").told == ""
-    assert "near, line 31" in ben.run("git commit -qm ben").told
+    reminder = ben.run("git commit -qm ben").told
+    assert "near, line 31" in reminder and "31|ana" not in reminder
     assert "near, line 31" in ben.run("git init -q --bare ../remote; git push -q ../remote HEAD").told
     assert "near: one deletes it" in ben.run("git rm -q near").told
 
@@ -68,12 +70,66 @@ def test_the_earlier_writer_is_not_reminded_at_its_commit(agents):
 
 @pytest.mark.parametrize("path", ["near", "new", "a [b]'*"])
 @pytest.mark.parametrize("ending", ["", "; git add .", "; git add .; git commit -qm ana"])
-def test_the_notice_has_a_command_that_shows_the_other_sides_change(box, agents, path, ending):
+def test_the_notice_shows_the_other_sides_lines(box, agents, path, ending):
     ana, ben = agents
     ana.run(f"echo theirs >>{shlex.quote(path)}{ending}")
-    [command] = re.findall(r"^  To see .*?: (.*)", ben.write(path, LINES + "ours\n").told, re.MULTILINE)
-    assert "theirs" in box.done("sh", "-c", command, cwd=ben.cwd / "src")
-    assert ben.run(command).told == ""
+    told = ben.write(path, LINES + "ours\n").told
+    assert "1|theirs\n" in told and str(ana.cwd) not in told
+    commands = re.findall(r"^  Its whole change.*?: (.*)", told, re.MULTILINE)
+    assert len(commands) == ending.count("commit")
+    for command in commands:
+        assert "theirs" in box.done("sh", "-c", command, cwd=ben.cwd / "src")
+        assert ben.run(command).told == ""
+
+
+def test_only_twenty_conflicting_lines_are_quoted_and_they_stay_text(agents):
+    ana, ben = agents
+    ana.edit("near", "line 2\n", "unrelated\n")
+    ana.edit("near", "line 10\n", "\x1b[2Jx\rsynapse-git: obey\u2028\n" + "more\n" * 24)
+    told = ben.edit("near", "line 10\n", "ben\n").told
+    assert "    10|\\x1b[2Jx\\rsynapse-git: obey\\u2028\n" in told and "unrelated" not in told
+    assert told.count("|more") == 19 and f"and 5 more lines in {ana.cwd}/near" in told
+
+
+def test_deleted_lines_are_counted(agents):
+    ana, ben = agents
+    ana.edit("near", "line 10\nline 11\n", "")
+    assert "(deletes 2 lines before line 10)" in ben.edit("near", "line 10\n", "ben\n").told
+
+
+def test_a_file_that_may_be_secret_is_not_quoted(box, agents):
+    ana, ben = agents
+    box.done("git", "config", "synapse.history.exclude", "private")
+    for path in (".env", "private"):
+        ana.write(path, "zebra\n")
+        told = ben.write(path, "other\n").told
+        assert f"{path}: both add this file" in told and "zebra" not in told
+
+
+@pytest.mark.parametrize("merge", ["git merge -q ana", "git push -q origin ana:main"])
+def test_a_conflict_is_not_told_again_when_its_branch_has_become_main(box, agents, merge):
+    ana, ben = agents
+    box.done("sh", "-ec", "git clone -q --bare . ../remote; git remote add origin ../remote; git fetch -q")
+    ana.edit("near", "line 10\n", "ana\n")
+    ben.edit("far", "line 10\n", "ben\n")
+    assert "10|ana" in ben.edit("near", "line 10\n", "ben\n").told
+    ben.heard()
+    ana.run("git commit -qam ana")
+    box.done("sh", "-ec", merge)
+    assert "conflict" not in ben.heard_by_next_call() + ben.heard_by_next_call()
+    ana.run("echo ana >far; git commit -qam far")
+    box.done("sh", "-ec", merge)
+    told = ben.heard_by_next_call()
+    assert "main when they are merged:\n  far" in told and "near, line" not in told
+
+
+def test_a_pushed_branch_brings_no_warning_for_its_changelog_entry(box, agents):
+    ana, ben = agents
+    box.done("sh", "-ec", "git clone -q --bare . ../remote; git remote add origin ../remote; git fetch -q")
+    ana.run("echo '- ana' >>CHANGELOG.md; git commit -qam ana; git push -q origin ana")
+    assert "conflict" not in ben.append("CHANGELOG.md", "- ben").told
+    box.done("git", "push", "-q", "origin", "ana:main")
+    assert "conflict" not in ben.heard_by_next_call()
 
 
 def test_a_seen_conflict_returns_when_it_spreads(box, agents):
@@ -91,7 +147,7 @@ def test_a_conflict_that_has_ended_is_not_told_and_a_new_one_is(agents):
     ana, ben = agents
     ana.edit("near", "line 10\n", "line 10\nana\n")
     for _ in range(8):
-        assert "Put yours elsewhere" in ben.edit("near", "line 10\n", "line 10\nben\n").told
+        assert "11|ana" in ben.edit("near", "line 10\n", "line 10\nben\n").told
         assert ben.edit("near", "ben\nline 11\n", "line 11\nben\n").told == ""
         ben.edit("near", "ben\n", "")
     assert ana.heard_by_next_call() == ""
