@@ -109,6 +109,14 @@ def stash(shared_dir: str) -> list[str]:
     return [os.fsdecode(row[1]) for row in reversed(rows) if len(row) == 3]
 
 
+def stash_stamp(shared_dir: str) -> tuple[object, ...]:
+    """A value that changes with the stash. Except with reftable, it also does if an entry has come and gone."""
+    if uses_reftable(shared_dir):
+        return tuple(stash(shared_dir))
+    # Git deletes the log with its last entry, which changes the folder.
+    return _identity(shared_dir + "/logs/refs/stash") or _identity(shared_dir + "/logs/refs")
+
+
 def pseudo_ref(git_dir: str, name: str) -> str:
     """The object that a ref such as MERGE_HEAD, CHERRY_PICK_HEAD or AUTO_MERGE names, '' if it does not exist."""
     if name in _ALWAYS_FILES or not uses_reftable(git_dir):

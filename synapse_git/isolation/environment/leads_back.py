@@ -5,10 +5,31 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.isolation.toolchains import cargo, editable_installs, virtualenvs
-from synapse_git.repo import git
+from synapse_git.repo import checkout, git
+
+
+class Repointed(NamedTuple):
+    """A virtualenv of the main checkout that imports from ``worktree``. ``project``: the folder to install again."""
+
+    virtualenv: str
+    worktree: str
+    project: str
+
+    @property
+    def problem(self) -> str:
+        virtualenv, worktree = repo_paths.show(self.virtualenv), repo_paths.show(self.worktree)
+        return f"the main checkout's virtualenv {virtualenv} imports the project from the worktree {worktree}"
+
+    @property
+    def repair(self) -> str:
+        python = texts.shell(f"{self.virtualenv}/bin/python")
+        has_pip = "pip" in editable_installs.distributions(self.virtualenv)
+        install = f"{python} -m pip install" if has_pip else f"uv pip install --python {python}"
+        return f"To point it back:  {install} --no-deps -e {texts.shell(self.project)}"
 
 
 def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
@@ -18,6 +39,37 @@ def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
         link, shown = repo_paths.show(links[0]), repo_paths.show(original)
         yield f"{link} points to the sources in {shown}. Install the dependencies in the worktree"
     yield from _of_cargo(root, env)
+
+
+def repointed(common_dir: str) -> list[Repointed]:
+    """Find what an editable install in a linked worktree has done to the virtualenvs at the main checkout's top.
+
+    One that lies elsewhere may be meant for that worktree. Raises: CheckoutError.
+    """
+    if not os.path.isdir(f"{common_dir}/worktrees"):
+        return []
+    main = os.path.realpath(checkout.work_tree(common_dir, os.environ))
+    found = []
+    with suppress(OSError):
+        for virtualenv in filter(virtualenvs.is_virtualenv, (f"{main}/{name}" for name in sorted(os.listdir(main)))):
+            for path in map(os.path.realpath, editable_installs.paths_in(virtualenv)):
+                root = layout.root_around(path)
+                if root and _is_source(path, root, main) and _is_linked_to(common_dir, root):
+                    project = _project_around(os.path.normpath(f"{main}/{os.path.relpath(path, root)}"), main)
+                    found.append(Repointed(virtualenv, root, project))
+    return [*dict.fromkeys(found)]
+
+
+def _is_linked_to(common_dir: str, root: str) -> bool:
+    return os.path.dirname(os.path.realpath(checkout.at(root))) == os.path.realpath(f"{common_dir}/worktrees")
+
+
+def _project_around(path: str, root: str) -> str:
+    for folder in layout.upwards(path):
+        is_project = os.path.exists(f"{folder}/pyproject.toml") or os.path.exists(f"{folder}/setup.py")
+        if is_project and repo_paths.covers(root, folder):
+            return folder
+    return root
 
 
 def own_virtualenvs(root: str) -> list[str]:

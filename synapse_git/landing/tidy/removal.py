@@ -12,6 +12,7 @@ import psutil
 
 from synapse_git.base import files, process_table, processes, repo_paths, texts
 from synapse_git.base.interruptions import uninterrupted
+from synapse_git.isolation.environment import leads_back
 from synapse_git.landing.model import branches, set_aside
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.set_aside import Entry
@@ -106,6 +107,9 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
         return f"its worktree is locked. Unlock it: git worktree unlock {texts.shell(root)}"
     if any(other != root and repo_paths.covers(root, other) for other in checkout.all_of(here.common_dir, os.environ)):
         return "another worktree lies inside its worktree"
+    for found in leads_back.repointed(here.common_dir):
+        if found.worktree == os.path.realpath(root):
+            return f"{found.problem}. {found.repair}"
     for process in process_table.entries():
         with suppress(psutil.Error, OSError):
             # The hub and editors run Git in the background with this option.

@@ -14,16 +14,18 @@ from functools import partial
 from weakref import WeakKeyDictionary
 
 from synapse_git.base import files
-from synapse_git.repo import git, running_hooks
+from synapse_git.repo import running_hooks
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
-from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.calls.checks.short_wait import ShortWait
+from synapse_hub.guard.denial import Explanation
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
-# Maximum time that a write waits before it is denied.
-_WAIT_S = 4.5
-_POLL_S = 0.1
 # How long pre-commit may take to start.
 _START_S = 10.0
+_WORK_IS_ASIDE = Explanation(
+    "the hooks of a commit have put the uncommitted work in this checkout aside, and may drop what is written now.",
+    ("Wait until that commit is done, read the files again, and repeat the call.",),
+)
 
 
 class CommitHooks:
@@ -33,33 +35,20 @@ class CommitHooks:
 
     def wait_until_work_is_back(self, checkouts: Iterable[WatchedCheckout]) -> bool:
         """Did it have to wait? The history must be up to date. Raises: Denied, CheckoutError."""
-        deadline = time.monotonic() + min(_WAIT_S, git.time_left() - 1)
-        waited = False
+        wait = ShortWait()
         for watched in checkouts:
             root, git_dir = watched.root, watched.recorder.tree.git_dir
             if _may_run_pre_commit(root, git_dir):
-                waited |= _wait_while(partial(running_hooks.are_about_to_stash, root), deadline)
+                _wait_while(wait, partial(running_hooks.are_about_to_stash, root))
             removal = _newest_removal(watched)
             if removal > self._cleared.get(watched, 0):
-                waited |= _wait_while(partial(running_hooks.are_running, root, git_dir), deadline)
+                _wait_while(wait, partial(running_hooks.are_running, root, git_dir))
                 self._cleared[watched] = removal
-        return waited
+        return wait.has_waited
 
 
-def _wait_while(is_busy: Callable[[], bool], deadline: float) -> bool:
-    """Did it have to wait? Raises: Denied, at the deadline."""
-    waited = False
-    while is_busy():
-        if time.monotonic() > deadline:
-            reason = (
-                "the hooks of a commit have put the uncommitted work in this checkout aside, and may drop what "
-                "is written now."
-            )
-            way = "Wait until that commit is done, read the files again, and repeat the call."
-            raise Denied(Explanation(reason, (way,)))
-        waited = True
-        time.sleep(_POLL_S)
-    return waited
+def _wait_while(wait: ShortWait, is_busy: Callable[[], bool]) -> None:
+    wait.until_clear(lambda: _WORK_IS_ASIDE if is_busy() else None)
 
 
 def _may_run_pre_commit(root: str, git_dir: str) -> bool:

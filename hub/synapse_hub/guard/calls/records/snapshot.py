@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.work.authorship import Authorship
 from synapse_hub.guard.work.git_operation import operation_keys
 from synapse_hub.watch import other_processes
 
@@ -54,17 +53,14 @@ class Snapshot(NamedTuple):
                     roots.append(checkout.linked(git_dir))
         return roots
 
-    def credit(self, agent: str, authorship: Authorship) -> None:
-        """Record that ``agent`` has made the new stash entries, rebases and merges. Raises: CheckoutError."""
-        if not os.path.isdir(self.home.common_dir):
-            return
-        authorship.record(self.home, "stash", set(refs.stash(self.home.common_dir)) - self.stash, agent)
-        for git_dir, keys in self.operations.items():
-            authorship.record(self.home, "rebase", operation_keys(git_dir) - keys, agent)
-        if self._has_checked_out():
-            authorship.record_checkout(self.home, agent)
+    def new_stash_entries(self) -> set[str]:
+        return set(refs.stash(self.home.common_dir)) - self.stash
 
-    def _has_checked_out(self) -> bool:
+    def new_operations(self) -> list[str]:
+        """The keys of the rebases and merges that have begun in the command's checkouts."""
+        return [key for git_dir, keys in self.operations.items() for key in operation_keys(git_dir) - keys]
+
+    def has_checked_out(self) -> bool:
         """Has HEAD got other files in any way but by a commit?"""
         head = refs.head(self.home.git_dir)
         if not (head and self.head) or head == self.head or not os.path.isdir(self.home.root):

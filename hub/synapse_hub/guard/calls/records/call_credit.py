@@ -1,0 +1,144 @@
+"""Record the agent as the maker of what has appeared during its call, if the call can have made it.
+
+Other agents and the person go on working during a call, and all worktrees share the stash and the list of worktrees.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from synapse_git.agents import agent_names
+from synapse_git.repo import checkout, commit_lists, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.commit_lists import Commit
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.calls.records.running_record import RunningRecords
+from synapse_hub.guard.calls.records.snapshot import Snapshot
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions import delegates
+from synapse_hub.guard.shell.files import programs
+from synapse_hub.guard.shell.model.command import Command
+
+
+class CallCredit(NamedTuple):
+    """One call that has run. Methods may raise `CheckoutError`."""
+
+    guard: Guard
+    running: RunningRecords
+    run: HookRun
+    call_id: str
+    intent: Intent
+    snapshot: Snapshot
+
+    def record(self, left_to_others: Collection[str]) -> None:
+        """``left_to_others``: the roots of the checkouts whose new stash entries belong to other open calls."""
+        agent, authorship, home = self.run.agent, self.guard.authorship, self.snapshot.home
+        if not os.path.isdir(home.common_dir):
+            return
+        roots = self._own_worktrees()
+        self.guard.sessions.made(agent, roots)
+        for there in self._checkouts_around(roots):
+            self.guard.presence.enter(agent, there)
+        if self.snapshot.has_checked_out():
+            authorship.record_checkout(home, agent)
+        may_run_git = self.intent.writes == "anything"
+        if may_run_git:
+            authorship.record_first(home, "rebase", self.snapshot.new_operations(), agent)
+        entries = self.snapshot.new_stash_entries()
+        if entries and not may_run_git:  # tests hardly ever stash, so only the agent's own work can be their doing
+            entries &= self._entries_with_own_work()
+        if entries:
+            directories = [home.root, *roots, *(step.directory for step in self.intent.steps)]
+            places = [here for here in self._checkouts_around(directories) if here.root not in left_to_others]
+            authorship.record_first(home, "stash", self._stashed_in(places, entries), agent)
+
+    def _entries_with_own_work(self) -> set[str]:
+        """The stash entries that hold nobody's changes but the agent's, from the call's checkout."""
+        recorder = self.guard.work.checkout(self.snapshot.home).recorder
+        own, mixed = set[str](), set[str]()
+        for stored in recorder.store.stashed_removals(recorder.id):
+            writers = (writer for hunk in stored.entry.stashed for writer in hunk.owners)
+            if all(writer.may_be(self.run.agent) for writer in writers):
+                own.add(stored.entry.stash)
+            else:
+                mixed.add(stored.entry.stash)
+        return own - mixed
+
+    def _checkouts_around(self, directories: Sequence[str]) -> list[Checkout]:
+        """Those of the call's repository."""
+        located = self.run.checkouts.locate([f"{directory}/." for directory in directories if directory])
+        return [here for here, _ in located if here.common_dir == self.snapshot.home.common_dir]
+
+    def _own_worktrees(self) -> list[str]:
+        """The new worktrees that the call names. If it may make others too, also those that are nobody else's."""
+        new = self.snapshot.new_worktrees()
+        adds = any(map(_adds_worktree, self.intent.commands))
+        if not new or not (adds or self._runs_script()):
+            return []
+        named = [root for root in new if _names(self.intent.text, root)]
+        if named and not self._runs_script():
+            return named
+        return [root for root in new if root in named or not self._is_anothers(root)]
+
+    def _runs_script(self) -> bool:
+        """Does the call run a program or a tool that may do anything?"""
+        unknown = [command for command in self.intent.commands if command.program not in ("git", "synapse-git")]
+        return not self.intent.commands or any(programs.writes_besides(one) == "anything" for one in unknown)
+
+    def _is_anothers(self, root: str) -> bool:
+        """Has another agent made this worktree or been started in it, or does its open call name it?"""
+        sessions, agent = self.guard.sessions, self.run.agent
+        started = delegates.started_by(sessions, agent, self.call_id)
+        for other in sessions.known():
+            if agent_names.related(other.name, agent) or other.name in started or not sessions.is_live(other.name):
+                continue
+            if sessions.may_work(other.name, root):
+                return True
+            if any(_names(call.command, root) for call in self.running.open_calls(other.name)):
+                return True
+        return False
+
+    def _stashed_in(self, places: Sequence[Checkout], entries: Collection[str]) -> list[str]:
+        """Leave out the entries that come from another checkout.
+
+        The history mostly knows which checkout an entry's changes have left. Otherwise its branch and commit tell.
+        """
+        work, home = self.guard.work, self.snapshot.home
+        by_worktree = work.histories.of(home).store.stashes_with_work()
+        own_ids = {work.checkout(here).recorder.id for here in places}
+        own_git_dirs = {here.git_dir for here in places}
+        own = []
+        for entry in commit_lists.describe(home.common_dir, *entries, ancestors=False):
+            if sources := {worktree for worktree, held in by_worktree.items() if entry.id in held}:
+                is_foreign = sources.isdisjoint(own_ids)
+            else:
+                fitting = {git_dir for git_dir in checkout.every(home.common_dir) if _fits(entry, git_dir)}
+                is_foreign = bool(fitting) and fitting.isdisjoint(own_git_dirs)
+            if not is_foreign:
+                own.append(entry.id)
+        return own
+
+
+def _adds_worktree(command: Command) -> bool:
+    if command.program == "synapse-git":
+        return "new" in command.words or "split" in command.words
+    is_by_git = programs.git_verb(command) == "worktree" and "add" in command.words
+    return is_by_git or bool(command.made_from)
+
+
+def _names(command: str, root: str) -> bool:
+    """Does the command line have the name of this worktree's folder or branch?"""
+    names = filter(None, (os.path.basename(root), checkout.branch(checkout.at(root))))
+    return any(re.search(rf"(?<![\w.-]){re.escape(name)}(?![\w.-])", command) for name in names)
+
+
+def _fits(entry: Commit, git_dir: str) -> bool:
+    """Is the checkout on the branch and the commit on which this stash entry was made?"""
+    named = entry.subject.partition(": ")[0].removeprefix("WIP on ").removeprefix("On ")
+    branch = refs.branch(git_dir) or "(no branch)"
+    # Older Git gives only the last part of a branch's name.
+    return named in (branch, os.path.basename(branch)) and refs.head(git_dir) in entry.parents[:1]

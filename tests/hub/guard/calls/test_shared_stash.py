@@ -1,0 +1,110 @@
+"""All worktrees share the stash, so calls that could get each other's entries do not run at once."""
+
+from concurrent.futures import ThreadPoolExecutor
+from threading import Timer
+
+import pytest
+
+from tests.hub.guard.calls.two_worktrees import add_worktree, agent_in, running
+
+AROUND = "git stash -q && {} && git stash pop -q"
+BUSY = "is using the stash"
+
+
+@pytest.fixture
+def agents(box, repo):
+    """Each has changed a file in its own worktree."""
+    one, two = (agent_in(box, add_worktree(box, repo, name)) for name in ("one", "two"))
+    one.write("src/a.py", "by one\n")
+    two.write("src/b.py", "by two\n")
+    return one, two
+
+
+def changed(agent):
+    return agent.box.done("git", "diff", "--name-only", cwd=agent.cwd).split()
+
+
+def test_a_stash_is_refused_until_the_others_pop_has_run(agents):
+    one, two = agents
+    with running(one, AROUND):
+        refusal = two.run(f"cd .. && git -C {two.cwd} stash push -q -m mine", check=False).refusal
+        assert f"{one.name} {BUSY}" in refusal
+    two.run(AROUND.format("true"))
+    assert (changed(one), changed(two)) == (["src/a.py"], ["src/b.py"])
+
+
+def test_a_stash_waits_for_a_pop_that_comes_soon(agents):
+    one, two = agents
+    with running(one, AROUND) as end:
+        Timer(1.0, end).start()
+        two.run("git stash -q")
+    assert (changed(one), changed(two)) == (["src/a.py"], [])
+    two.run("git stash pop -q")
+
+
+def test_calls_that_begin_together_run_one_after_the_other(agents):
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda agent: agent.run(AROUND.format("sleep 0.3")), agents))
+    assert [changed(agent) for agent in agents] == [["src/a.py"], ["src/b.py"]]
+
+
+def test_a_pop_waits_for_a_stash_that_is_still_to_come(agents):
+    one, two = agents
+    with running(one, "{} && git stash -q"):
+        assert BUSY in two.run(AROUND.format("true"), check=False).refusal
+
+
+def test_subagents_of_one_session_wait_for_each_other(agents):
+    session, two = agents
+    assert session.begin("Bash", {"command": AROUND.format("true")}, agent_id="first").ok
+    assert BUSY in session.begin("Bash", {"command": "git stash"}, agent_id="second", cwd=str(two.cwd)).refusal
+
+
+@pytest.mark.parametrize("line", ["git stash -q && git stash pop -q && {}", "git stash -q && {}"])
+def test_a_call_that_is_through_with_the_stash_keeps_nobody_waiting(agents, line):
+    one, two = agents
+    with running(one, line):
+        two.run(AROUND.format("true"))
+    assert changed(two) == ["src/b.py"]
+
+
+def test_an_entry_that_is_taken_by_its_id_keeps_nobody_waiting(box, agents):
+    one, two = agents
+    one.run("git stash -q")
+    entry = box.done("git", "rev-parse", "stash").strip()
+    with running(one, f"{{}} && git stash apply -q {entry}"):
+        two.run("git stash -q")
+    assert changed(one) == ["src/a.py"]
+
+
+def test_an_agent_pops_its_entry_from_below_the_others(agents):
+    one, two = agents
+    two.run("git stash -q")
+    with running(one, AROUND):
+        two.run("git stash pop -q 'stash@{1}'")
+    assert (changed(one), changed(two)) == (["src/a.py"], ["src/b.py"])
+
+
+def test_another_repository_has_its_own_stash(box, agents):
+    other = box.init("other")
+    box.done("synapse-git", "install", cwd=other)
+    stranger = agent_in(box, other)
+    stranger.write("src/a.py")
+    with running(agents[0], AROUND):
+        stranger.run(AROUND.format("true"))
+    assert changed(stranger) == ["src/a.py"]
+
+
+def test_an_interrupted_call_keeps_nobody_waiting(agents):
+    one, two = agents
+    assert one.begin_command(AROUND.format("pytest")).ok
+    one.shell("git stash -q")
+    two.run(AROUND.format("true"))
+    assert changed(two) == ["src/b.py"]
+
+
+def test_a_refused_call_keeps_nobody_waiting(agents):
+    one, two = agents
+    two.run("git stash -q")
+    assert one.begin_command("git stash pop").refusal
+    two.run("git stash pop -q")
