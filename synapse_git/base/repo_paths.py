@@ -7,7 +7,7 @@ the root. Bytes that are not UTF-8 stand as surrogates (PEP 383).
 from __future__ import annotations
 
 import binascii
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from synapse_git.base.constants import MAX_DECLARED_PATHS, MAX_PATH_BYTES
 from synapse_git.base.errors import InvalidScope
@@ -98,6 +98,14 @@ def upwards(path: str) -> Iterator[str]:
 def overlap(a: str, b: str) -> bool:
     """Spec: INV-ME-2. Symmetric and reflexive."""
     return covers(a, b) or covers(b, a)
+
+
+def common(first: Collection[str], second: Collection[str]) -> list[str]:
+    """List the paths of either collection that the other one covers, sorted."""
+    found = set[str]()
+    for inner, outer in ((first, set(second)), (second, set(first))):
+        found.update(path for path in inner if not outer.isdisjoint(upwards(path)))
+    return sorted(found)
 
 
 def fold(path: str, *, case: bool, compose: bool) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from synapse_git.base.constants import (
     DEFAULT_TTL_SECONDS,
@@ -12,7 +13,10 @@ from synapse_git.base.constants import (
     MAXIMUM_TTL_SECONDS,
     MINIMUM_TTL_SECONDS,
 )
-from synapse_hub.core.commands import ExpireDue, Heartbeat, RegisterWorktree
+from synapse_hub.core.commands import AdoptClaim, ExpireDue, Heartbeat, RegisterWorktree
+from synapse_hub.core.namespace_owners import Governed, Team
+from synapse_hub.core.persistent_map import Map
+from synapse_hub.core.verdict import Question, Verdict
 from synapse_hub.service.fields import clamp_ttl
 from tests.hub.services import FakeClock, give, running, take
 
@@ -107,6 +111,40 @@ def test_inv_me_3_who_holds_the_same_in_a_tree_besides_is_told(tmp_path: Path) -
             assert "besides" not in rig.answer(take(task, agent, ("docs",), worktree=tree, namespace=project))
         rig.clock.at += 3600
         assert "besides" not in rig.answer(take("late", "dee", ("docs",), worktree="wt:1", namespace="one"))
+
+
+def test_inv_me_3_a_shared_claim_stops_only_a_request_that_heeds_it(tmp_path: Path) -> None:
+    """Not that of its own session, nor one from inside its run."""
+    with running(tmp_path) as rig:
+        rig.answer(take("s", "ana", ("Src",), worktree="", process="7:start"))
+        assert rig.reason(take("t1", "ben", ("src/a",), heeds_shared=True)) == "SCOPE_CONFLICT"
+        assert rig.reason(take("t1", "ben", ("src/a",), heeds_shared=True, within=("8:start",))) == "SCOPE_CONFLICT"
+        rig.answer(take("t1", "ben", ("src/a",), heeds_shared=True, within=("7:start",)))
+        rig.answer(take("t2", "ana/1", ("src/b",), heeds_shared=True))
+        rig.answer(take("t3", "cyd", ("src/c",)))
+        rig.answer(take("t4", "dee", ("src/d",), heeds_shared=True, namespace="other"))
+
+
+@pytest.mark.parametrize("in_team", [False, True])
+def test_inv_me_3_the_earlier_claim_commits_only_outside_a_team(tmp_path: Path, in_team: bool) -> None:
+    with running(tmp_path) as rig:
+        rig.answer(take("t", "ben", ("src/a",), namespace="one"))
+        rig.answer(take("s", "ana", ("src",), worktree="", namespace="one"))
+        team = Team(Map({"one": Governed("a", mine=True)})) if in_team else Team()
+        verdict = Verdict(replace(rig.hub.state, team=team), Question("ben", "one", "wt:1", "commit"), rig.hub.now())
+        verdict.judge(["src/a"])
+        assert verdict.refused is in_team
+
+
+def test_inv_me_3_claims_keep_their_order_when_they_move_to_another_namespace(tmp_path: Path) -> None:
+    with running(tmp_path) as rig:
+        rig.answer(take("t", "ben", ("src/a",), namespace="one"))
+        rig.answer(take("s", "ana", ("src",), worktree="", namespace="one"))
+        rig.answer(AdoptClaim(task=("one", "s"), take=take("s", "ana", ("src",), worktree="", namespace="two")))
+        rig.answer(AdoptClaim(task=("one", "t"), take=take("t", "ben", ("src/a",), namespace="two")))
+        verdict = Verdict(rig.hub.state, Question("ben", "two", "wt:1", "commit"), rig.hub.now())
+        verdict.judge(["src/a"])
+        assert not verdict.refused
 
 
 def test_inv_me_4_the_whole_tree_excludes_everything(tmp_path: Path) -> None:

@@ -24,7 +24,10 @@ def overlapping(a: Parts, b: Parts) -> bool:
 
 @dataclass(frozen=True)
 class Lease:
-    """A claim as the model sees it. ``paths``: never empty, the whole tree is {()}."""
+    """A claim as the model sees it. ``paths``: never empty, the whole tree is {()}.
+
+    ``grants``: the epoch and paths of each grant since it began.
+    """
 
     owner: str
     principal: str
@@ -36,6 +39,16 @@ class Lease:
     version: int = 0
     status: str = "claimed"
     checkpoint: object = None
+    grants: tuple[tuple[int, frozenset[Parts]], ...] = ()
+
+    def since(self, path: Parts) -> float:
+        """The epoch from which it has had all of ``path`` without a break; infinity if it lacks it."""
+        found = float("inf")
+        for epoch, paths in reversed(self.grants):
+            if not any(path[: len(held)] == held for held in paths):
+                break
+            found = epoch
+        return found
 
 
 @dataclass
@@ -105,8 +118,18 @@ class Shadow:
         resumed = before.checkpoint if before else self.kept.get(key)
         status = held.status if held else "claimed"
         ttl = ttl or (held.ttl if held else 3600.0)
+        grants = (*(held.grants if held else ()), (self.epoch, wanted))
         self.leases[key] = Lease(
-            agent, principal, there, wanted, ttl, now + ttl, self.epoch, status=status, checkpoint=resumed
+            agent,
+            principal,
+            there,
+            wanted,
+            ttl,
+            now + ttl,
+            self.epoch,
+            status=status,
+            checkpoint=resumed,
+            grants=grants,
         )
         self.kept.pop(key, None)
         self.principals[agent] = principal
@@ -178,10 +201,17 @@ class Shadow:
                 self.leases[key] = replace(lease, ends=now + lease.ttl)
 
     def conflicts(self, now: float, agent: str, ns: str, tree: str, path: str) -> set[tuple[str, str]]:
-        """Who holds ``path`` against ``agent``, in the tree or in the namespace's shared one."""
-        wanted = frozenset({parts(path)})
-        found = self.blockers(agent, ns, "", wanted, now)
-        return found | self.blockers(agent, ns, tree, wanted, now)
+        """Who holds ``path`` against ``agent``, in the tree or, unless it came later, in the namespace's shared one."""
+        wanted = parts(path)
+        found = self.blockers(agent, ns, tree, frozenset({wanted}), now)
+        own = [lease for key, lease in self.live(now).items() if (key[0], lease.owner, lease.tree) == (ns, agent, tree)]
+        for key in self.blockers(agent, ns, "", frozenset({wanted}), now):
+            shared = self.leases[key]
+            inside = {wanted} | {held for _, paths in shared.grants for held in paths if held[: len(wanted)] == wanted}
+            contested = [one for one in inside if shared.since(one) < float("inf")]
+            if not any(all(lease.since(one) < shared.since(one) for one in contested) for lease in own):
+                found.add(key)
+        return found
 
 
 DAY = 86_400.0

@@ -6,6 +6,10 @@ from hypothesis import settings
 
 from tests.faults.scale import times
 from tests.machine.shadowed_core import CoreMachine
+from tests.machine.shared_claims import SharedClaimsMachine
 
 TestCore = CoreMachine.TestCase
 TestCore.settings = settings(max_examples=times(15, 600), stateful_step_count=40, deadline=None)
+
+TestSharedClaims = SharedClaimsMachine.TestCase
+TestSharedClaims.settings = settings(max_examples=times(60, 2000), stateful_step_count=30, deadline=None)

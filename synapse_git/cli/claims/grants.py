@@ -48,12 +48,20 @@ def mention_unjoined_team(context: Context) -> None:
 
 
 def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str]:
-    """Name the claims that block the same commits. A shared claim and a plain one are both granted."""
+    """Name the claims that block the same commits. A shared claim is granted beside a plain one."""
     for other in path_display.spelling().problem({"conflicts": granted.get("besides", ())})["conflicts"]:
         place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
+        is_typed_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.TYPED
+        if is_typed_in_checkout and context.checkout.project() is None:
+            effect = "Your claim does not stop its holder from committing the files that it had first."
+        elif other["worktree"]:
+            effect = "Neither of you can commit it there before the other has released it."
+        elif context.checkout.project() is None:
+            effect = "Until that is released, you can commit only the files that a typed claim of yours had first."
+        else:
+            effect = "Neither of you can commit it here before the other has released it."
         yield (
-            f"{texts.conflict(other, time.time() - granted['now'])}, in {place}. Neither of you can commit it "
-            f"{'there' if other['worktree'] else 'here'} before the other has released it. "
+            f"{texts.conflict(other, time.time() - granted['now'])}, in {place}. {effect} "
             f"To agree who goes first: synapse-git send --to {texts.shell(other['owner'])} TEXT"
         )
 
@@ -76,7 +84,7 @@ def _holders_in_other_worktrees(context: Context, agent: str, paths: Sequence[st
     tree = here.tree()
     notes = []
     for other in hub_client.claims(context.hub, namespace=here.namespace()):
-        if not _is_rival(other, agent, tree) or not (common := _common_paths(claiming.paths_of(other), paths)):
+        if not _is_rival(other, agent, tree) or not (common := repo_paths.common(claiming.paths_of(other), paths)):
             continue
         files = output.listed(path_display.spelling().all(common))
         place = worktree_setup.root_of(context, other["worktree"]) or "another worktree"
@@ -94,12 +102,3 @@ def _is_rival(other: Claim, agent: str, tree: str) -> bool:
     if ClaimKind.of(other["task_id"]) is ClaimKind.LANDING:
         return False
     return "process" in other or not agent_names.related(other["owner"], agent)
-
-
-def _common_paths(first: Sequence[str], second: Sequence[str]) -> list[str]:
-    """List the paths of either list that the other one covers."""
-    common = set[str]()
-    for inner, outer in ((first, second), (second, first)):
-        held = set(outer)
-        common.update(path for path in inner if held.intersection(repo_paths.upwards(path)))
-    return sorted(common)

@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, TextIO
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import MAXIMUM_TTL_SECONDS, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import EXIT_USAGE, Refused, SynapseError
 from synapse_git.cli.common import path_display
 from synapse_git.client.claim_document import Claim, Scope, Task
@@ -146,6 +147,14 @@ def checkpoint_hint(claim: Task) -> list[str]:
     if claim.get("checkpoint") is None:
         return []
     return [f"this task has a checkpoint. To read it: synapse-git checkpoint --show -t {texts.shell(claim['task_id'])}"]
+
+
+def mention_ttl_limit(ttl_s: float | None) -> None:
+    """Print a note if the hub has replaced a --ttl with its limit."""
+    if ttl_s and ttl_s > MAXIMUM_TTL_SECONDS:
+        message(f"note: --ttl is at most {texts.span(MAXIMUM_TTL_SECONDS)}, so that was used")
+    elif ttl_s and ttl_s < MINIMUM_TTL_SECONDS:
+        message(f"note: --ttl is at least {texts.span(MINIMUM_TTL_SECONDS)}, so that was used")
 
 
 def listed(names: Sequence[str], *, most: int = _NAMED) -> str:

@@ -55,6 +55,7 @@ class Overview(NamedTuple):
     """What ``status`` shows. ``now``: by the hub's clock. ``seq``: the number of the newest event that it includes.
 
     ``listed``: the hub's worktrees. ``shown``: the same, nearest first, without those that are gone and unclaimed.
+    ``files``: the uncommitted paths, by the root of their row and by writer.
     With ``--all-hosts``, ``hosts`` has the peers and their claims, and ``machines`` the team's unmerged work.
     """
 
@@ -64,6 +65,7 @@ class Overview(NamedTuple):
     listed: list[Listed]
     shown: list[Listed]
     rows: list[StatusRow]
+    files: dict[str, Mapping[str, Sequence[str]]]
     waits: list[RunningWait]
     warnings: Warnings
     unfinished: list[str]
@@ -131,6 +133,7 @@ def gather(context: Context, scope: Scope, *, all_hosts: bool, verbose: bool) ->
         listed=listed,
         shown=shown,
         rows=rows,
+        files={_as_path(root): found.files for root, found in writers.items()},
         waits=waits,
         warnings=warnings,
         unfinished=unfinished,
@@ -218,6 +221,11 @@ def _is_deleted(item: Listed) -> bool:
     return os.path.isdir(item.repository) and not os.path.lexists(repo_paths.from_wire(item.root))
 
 
+def _as_path(root: str) -> str:
+    """Spell a root of the file system as the hub's documents do."""
+    return repo_paths.from_bytes(os.fsencode(root))
+
+
 def _rows(
     worktrees: Sequence[Worktree],
     writers: Mapping[str, Writers],
@@ -233,12 +241,12 @@ def _rows(
     rows = []
     for worktree in worktrees:
         is_gone = worktree.is_gone or worktree.root not in writers
-        agents, is_slow = Writers([]) if is_gone else writers[worktree.root]
+        agents, _, is_slow = Writers([], {}) if is_gone else writers[worktree.root]
         agents = [needs_you.with_needs(agent, items, worktree.root) for agent in agents]
         conflicts = by_root.get(worktree.root, [])
         row = StatusRow(
             worktree=worktree.listed.worktree if worktree.listed else "",
-            root=repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(worktree.root))),
+            root=repo_paths.to_wire(_as_path(worktree.root)),
             name=names[worktree.root],
             gone=is_gone,
             slow=is_slow,

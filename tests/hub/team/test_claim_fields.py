@@ -41,9 +41,13 @@ CLAIM = Claim(
     givers=(Giver("cy", ("src",)),),
     process="4242:start",
     origin="wt:1",
+    heeds_shared=True,
+    since=(("src/login.py", 0),),
 )
 # Each hub has its own clock, and charges its own quotas.
 OF_EACH_HUB = {"granted_at", "lease_expires_at", "principal"}
+# Only the hub that grants uses these, so no answer has them.
+OF_THE_GRANTER = {"heeds_shared", "since"}
 OF_EACH_GRANT = {"epoch", "version"}
 
 
@@ -118,7 +122,7 @@ def test_a_forwarded_renewal_keeps_every_field_and_its_answer_is_cached(team):
     renewal = {"agent": CLAIM.owner, "namespace": NAMESPACE, "task_id": CLAIM.task_id, "process": CLAIM.process}
     assert asyncio.run(team.b.ask("/v2/claim", renewal | {"paths": CLAIM.paths})).status_code == 200
     assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT
-    assert changed_fields(cached(team)) == OF_EACH_HUB | OF_EACH_GRANT
+    assert changed_fields(cached(team)) == OF_EACH_HUB | OF_EACH_GRANT | OF_THE_GRANTER
 
 
 def test_the_feed_brings_every_field_into_the_cache(team):
@@ -141,7 +145,7 @@ def test_a_move_to_a_team_keeps_every_field_on_its_owner(team):
 def test_a_move_to_a_team_keeps_every_field_that_a_member_can_send(team):
     """Only a handoff makes a giver, so no request can name one."""
     move_to_team(team.b)
-    assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | {"givers"}
+    assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | OF_THE_GRANTER | {"givers"}
 
 
 def test_a_claim_moves_without_an_optional_field_that_the_owner_rejects(team):
@@ -149,4 +153,4 @@ def test_a_claim_moves_without_an_optional_field_that_the_owner_rejects(team):
     grant(team.b.rig, replace(CLAIM, namespace="local:1", origin="wt:" + "1" * 100))
     repository = Repository(namespace="local:1", configured=NAMESPACE)
     assert asyncio.run(convert(team.b.services, [repository], NAMESPACE)) == [CLAIM.task_id]
-    assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | {"givers", "origin"}
+    assert changed_fields(at_owner(team)) == OF_EACH_HUB | OF_EACH_GRANT | OF_THE_GRANTER | {"givers", "origin"}

@@ -1,0 +1,78 @@
+"""A claim with --shared stops later claims in every worktree, but not the commit of an earlier one."""
+
+import subprocess
+
+import pytest
+
+import synapse_git
+from tests.support.box import PROGRAMS
+from tests.support.waiting import until
+
+
+@pytest.fixture
+def second(box, repo):
+    box.done("git", "worktree", "add", "-q", "../second")
+    return repo.parent / "second"
+
+
+def commit(box, agent, path, cwd):
+    box.write(path, cwd=cwd)
+    return box.git("commit", "-qm", "x", "--", path, agent=agent, cwd=cwd)
+
+
+def test_a_shared_claim_stops_each_way_to_claim(box, second, monkeypatch):
+    box.done("synapse-git", "claim", "--shared", "src/a.py", "-t", "login", agent="ana")
+    for line in ("claim src", "claim --whole-worktree", "claim --for-edit src/a.py", "run --wait 0 src -- touch ran"):
+        refused = box.synapse(*line.split(), agent="bob", cwd=second)
+        assert refused.code == 1 and "SCOPE_CONFLICT" in refused.err and "ana" in refused.err
+    assert not (second / "ran").exists()
+
+    with monkeypatch.context() as patch:
+        patch.setattr("os.environ", box.env)
+        with pytest.raises(synapse_git.Busy), synapse_git.claim("src", agent="bob", wait=0, cwd=second):
+            pass
+    box.done("synapse-git", "claim", "src", agent="ana", cwd=second)
+
+
+def test_a_wait_behind_a_shared_claim_is_listed_refuses_a_deadlock_and_ends_with_the_release(box, second):
+    box.done("synapse-git", "claim", "--shared", "src/a.py", "-t", "login", agent="ana")
+    box.done("synapse-git", "claim", "--shared", "src/b.py", "-t", "speed", agent="bob")
+    command = [PROGRAMS / "synapse-git", "claim", "--wait", "5m", "--agent", "bob", "src/a.py"]
+    with subprocess.Popen(command, cwd=second, env=box.env, stdout=subprocess.DEVNULL) as waiter:
+        try:
+            until(lambda: box.synapse("status", "--json").json()["waits"])
+            assert "WAIT_CYCLE" in box.synapse("claim", "--wait", "1m", "src/b.py", agent="ana").err
+            box.done("synapse-git", "release", "-t", "login", agent="ana")
+            assert waiter.wait(60) == 0
+        finally:
+            waiter.kill()
+
+
+def test_the_earlier_claim_is_renewed_handed_over_committed_and_landed(box, repo, second):
+    box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
+    later = box.synapse("claim", "--shared", "src", "-t", "login", agent="ana")
+    assert later.code == 0 and "does not stop its holder from committing" in later.err
+
+    box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
+    assert box.synapse("claim", "--add", "src/b.py", "-t", "speed", agent="bob", cwd=second).code == 1
+    box.done("synapse-git", "handoff", "cyd", "-t", "speed", agent="bob", cwd=second)
+    box.done("synapse-git", "hub", "stop")
+
+    assert commit(box, "cyd", "src/a.py", second).code == 0
+    box.done("synapse-git", "land", agent="cyd", cwd=second)
+    assert "ana" in commit(box, "cyd", "src/b.py", second).err
+    assert "ana" in commit(box, "cyd", "src/a.py", repo).err
+
+
+def test_a_command_of_a_shared_run_may_claim_and_commit_under_another_name(box, second):
+    script = "synapse-git claim src/a.py && echo more >>src/a.py && git commit -qam x"
+    inner = ["env", "SYNAPSE_AGENT=bob", "sh", "-c", script]
+    box.done("synapse-git", "run", "--shared", "src", "--", *inner, agent="ana", cwd=second)
+    assert box.git("log", "-1", "--format=%s", cwd=second).out.strip() == "x"
+
+
+def test_a_ttl_beyond_the_limit_gets_a_note(box, repo):
+    granted = box.synapse("claim", "src", "--ttl", "90d", "--json", agent="ana")
+    assert "at most 30 d" in granted.err and granted.json()["owner"] == "ana"
+    assert "at least 30 s" in box.synapse("renew", "--ttl", "5", agent="ana").err
+    assert box.synapse("renew", "--ttl", "30d", agent="ana").err == ""

@@ -1,0 +1,165 @@
+"""A state machine of shared and plain claims in several worktrees.
+
+Its oracle knows no paths, epochs or trees. It notes for each file when each task got it, and asks who can commit it.
+"""
+
+from dataclasses import dataclass, replace
+from itertools import count, product
+
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+
+from synapse_hub.core.commands import HandOff, ReleaseClaim, TakeClaim
+from synapse_hub.core.decide import decide
+from synapse_hub.core.refusals import Decided
+from synapse_hub.core.state import State, apply_all
+from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.journal.rows_and_snapshots import GENESIS, capture, restore, seal
+
+PROJECT = "local:1"
+SHARED = ""
+WORKTREES = ("wt:1", "wt:2")
+AGENTS = ("ana", "ana/1", "ben", "cyd")
+SAME_SESSION = {("ana", "ana/1"), ("ana/1", "ana"), *((agent, agent) for agent in AGENTS)}
+# What can be typed, and its files. Nobody types `src/c`, so `src` is more than `src/a` and `src/B`.
+FILES_OF = {
+    "src/a": {"src/a"},
+    "src/B": {"src/B"},
+    "src": {"src/a", "src/B", "src/c"},
+    "doc": {"doc"},
+    "": {"src/a", "src/B", "src/c", "doc", "other"},
+}
+SCOPES = st.lists(st.sampled_from([*FILES_OF]), min_size=1, max_size=2, unique=True)
+MOSTLY = st.sampled_from([True, True, True, False])
+
+
+@dataclass(frozen=True)
+class Task:
+    """``files``: when it got each. ``heeds``: whether each of its requests had the field."""
+
+    owner: str
+    tree: str
+    files: dict
+    heeds: tuple
+    ends: float
+
+
+class SharedClaimsMachine(RuleBasedStateMachine):
+    def __init__(self):
+        super().__init__()
+        self.state, self.now = State(), 1000.0
+        self.tasks = {}
+        self.ticks = count(1)
+
+    def is_granted(self, command):
+        outcome = decide(self.state, command, self.now)
+        self.state = apply_all(self.state, [seal(event, 1, 1, "batch", GENESIS).event() for event in outcome.events])
+        return isinstance(outcome, Decided)
+
+    def held(self, data):
+        return data.draw(st.sampled_from(sorted(self.tasks)))
+
+    def take(self, name, owner, tree, typed, *, add, heeds):
+        before, tick = self.tasks.get(name), next(self.ticks)
+        had = before.files if before else {}
+        files = set().union(*(FILES_OF[path] for path in typed), had if add else ())
+        others = [task for other, task in self.tasks.items() if other != name]
+        is_taken = any(task.tree == tree and task.owner != owner and files & task.files.keys() for task in others)
+        if heeds and tree != SHARED:
+            strangers = [task for task in others if task.tree == SHARED and (task.owner, owner) not in SAME_SESSION]
+            is_taken = is_taken or any((files - had.keys()) & task.files.keys() for task in strangers)
+
+        paths = () if "" in typed else tuple(typed)
+        asked = {"agent": owner, "namespace": PROJECT, "task_id": name, "worktree": tree, "paths": paths}
+        assert self.is_granted(TakeClaim(**asked, ttl_s=60.0, add=add, heeds_shared=heeds)) is not is_taken
+        if not is_taken:
+            got = {file: had.get(file, tick) for file in files}
+            self.tasks[name] = Task(owner, tree, got, (*(before.heeds if before else ()), heeds), self.now + 60)
+
+    @rule(owner=st.sampled_from(AGENTS), tree=st.sampled_from([SHARED, SHARED, *WORKTREES]), typed=SCOPES, heeds=MOSTLY)
+    def claim(self, owner, tree, typed, heeds):
+        self.take(f"task-{next(self.ticks)}", owner, tree, typed, add=False, heeds=heeds)
+
+    @precondition(lambda self: self.tasks)
+    @rule(data=st.data(), typed=SCOPES, add=st.booleans(), heeds=MOSTLY)
+    def change_paths(self, data, typed, add, heeds):
+        name = self.held(data)
+        self.take(name, self.tasks[name].owner, self.tasks[name].tree, typed, add=add, heeds=heeds)
+
+    @precondition(lambda self: self.tasks)
+    @rule(data=st.data(), heeds=st.booleans())
+    def renew(self, data, heeds):
+        name = self.held(data)
+        task = self.tasks[name]
+        assert self.is_granted(
+            TakeClaim(agent=task.owner, namespace=PROJECT, task_id=name, ttl_s=60.0, heeds_shared=heeds)
+        )
+        self.tasks[name] = replace(task, heeds=(*task.heeds, heeds) if heeds else task.heeds, ends=self.now + 60)
+
+    @precondition(lambda self: self.tasks)
+    @rule(data=st.data(), to=st.sampled_from(AGENTS))
+    def hand_off(self, data, to):
+        """It is refused only if two agents would hold one file in a tree, or if it would stop a commit."""
+        name = self.held(data)
+        task = self.tasks[name]
+        after = self.tasks | {name: replace(task, owner=to, ends=self.now + 60)}
+        neighbours = [other for key, other in self.tasks.items() if key != name and other.tree == task.tree]
+        is_taken = any(other.owner != to and other.files.keys() & task.files.keys() for other in neighbours)
+        does_harm = to == task.owner or is_taken or bool(stopped(after) - stopped(self.tasks))
+
+        assert self.is_granted(HandOff(agent=task.owner, namespace=PROJECT, task_id=name, to=to)) is not does_harm
+        if not does_harm:
+            self.tasks = after
+
+    @precondition(lambda self: self.tasks)
+    @rule(data=st.data())
+    def release(self, data):
+        name = self.held(data)
+        assert self.is_granted(ReleaseClaim(agent=self.tasks.pop(name).owner, namespace=PROJECT, task_id=name))
+
+    @rule()
+    def wait(self):
+        self.now += 25
+        self.tasks = {name: task for name, task in self.tasks.items() if task.ends > self.now}
+
+    @rule()
+    def restart(self):
+        self.state = restore(capture(self.state, b""))
+
+    def shared_claims_against(self, agent, worktree, file):
+        verdict = Verdict(self.state, Question(agent, PROJECT, worktree, "commit"), self.now)
+        verdict.judge([file])
+        return {conflict.claim.task_id for conflict in verdict.conflicts() if conflict.claim.worktree == SHARED}
+
+    @invariant()
+    def no_shared_claim_refuses_the_commit_of_a_claim_that_heeded_them(self):
+        """INV-ME-3."""
+        for task in self.tasks.values():
+            if task.tree != SHARED and all(task.heeds):
+                for file in task.files:
+                    assert not self.shared_claims_against(task.owner, task.tree, file)
+
+    @invariant()
+    def a_shared_claim_refuses_every_stranger_who_was_not_there_first(self):
+        for agent, worktree, file in product(AGENTS, WORKTREES, FILES_OF[""]):
+            own = [
+                task for task in self.tasks.values() if task.tree == worktree and (task.owner, agent) in SAME_SESSION
+            ]
+            came = min((task.files[file] for task in own if file in task.files), default=float("inf"))
+            expected = set()
+            for name, task in self.tasks.items():
+                is_strangers = task.tree == SHARED and (task.owner, agent) not in SAME_SESSION
+                if is_strangers and file in task.files and task.files[file] < came:
+                    expected.add(name)
+            assert self.shared_claims_against(agent, worktree, file) == expected
+
+
+def stopped(tasks):
+    """List the pairs of a claim that was asked for with the field, and a stranger's earlier shared claim."""
+    pairs = set()
+    for (name, plain), (other, shared) in product(tasks.items(), repeat=2):
+        is_pair = plain.tree != SHARED and any(plain.heeds) and shared.tree == SHARED
+        is_later = any(shared.files[file] < plain.files[file] for file in plain.files.keys() & shared.files.keys())
+        if is_pair and is_later and (plain.owner, shared.owner) not in SAME_SESSION:
+            pairs.add((name, other))
+    return pairs
