@@ -1,4 +1,4 @@
-"""A checkout changes project between two steps of taking a claim."""
+"""A checkout changes project between two steps of taking a claim, or its hub rejects a field."""
 
 import time
 from types import SimpleNamespace
@@ -92,3 +92,20 @@ def test_a_waiter_outlasts_a_refusal_that_comes_just_before_the_new_project(box,
     box.done("synapse-git", "claim", "--shared", "src", agent="ana")
     Bob(box, None, refuse_like_a_former_owner).take(60)
     assert held(box) == [("bob", "second")]
+
+
+def test_an_earlier_owner_gets_the_request_without_only_the_fields_that_it_rejects(box):
+    sent = []
+
+    class ToEarlierOwner(Bob):
+        def command(self, route, body, **options):
+            sent.append(body.keys() & {"within", "heeds_shared"})
+            if "heeds_shared" in body:
+                raise Refused({"reason": "INVALID_REQUEST", "detail": "Object contains unknown field `heeds_shared`"})
+            return super().command(route, body, **options)
+
+    box.env["SYNAPSE_RUNS"] = "7:start"
+    bob = ToEarlierOwner(box)
+    body = {"agent": "bob", "namespace": "one", "task_id": "job", "worktree": "wt:1", "paths": ["src"]}
+    assert claiming.take(bob, body, 0, print, in_project=False).claim["owner"] == "bob"
+    assert sent == [{"within", "heeds_shared"}, {"within"}]

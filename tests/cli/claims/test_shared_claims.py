@@ -48,7 +48,7 @@ def test_a_wait_behind_a_shared_claim_is_listed_refuses_a_deadlock_and_ends_with
             waiter.kill()
 
 
-def test_the_earlier_claim_is_renewed_handed_over_committed_and_landed(box, repo, second):
+def test_the_earlier_claim_is_renewed_handed_over_and_committed(box, repo, second):
     box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
     later = box.synapse("claim", "--shared", "src", "-t", "login", agent="ana")
     assert later.code == 0 and "does not stop its holder from committing" in later.err
@@ -59,9 +59,22 @@ def test_the_earlier_claim_is_renewed_handed_over_committed_and_landed(box, repo
     box.done("synapse-git", "hub", "stop")
 
     assert commit(box, "cyd", "src/a.py", second).code == 0
-    box.done("synapse-git", "land", agent="cyd", cwd=second)
+    assert "ana" in box.synapse("land", agent="cyd", cwd=second).text
     assert "ana" in commit(box, "cyd", "src/b.py", second).err
     assert "ana" in commit(box, "cyd", "src/a.py", repo).err
+
+
+def test_the_earlier_claim_can_commit_a_merge_that_resolves_its_file(box, repo, second):
+    for cwd, paths in ((repo, ["src/a.py", "src/b.py"]), (second, ["src/a.py"])):
+        for path in paths:
+            box.write(path, f"{cwd.name}\n", cwd=cwd)
+        box.done("git", "commit", "-qam", "x", cwd=cwd)
+    box.done("synapse-git", "claim", "src/a.py", agent="bob", cwd=second)
+    box.done("synapse-git", "claim", "--shared", "src", agent="ana")
+
+    assert "CONFLICT" in box.git("merge", "main", agent="bob", cwd=second).out
+    box.write("src/a.py", "both\n", cwd=second)
+    box.done("git", "commit", "-qam", "merge", agent="bob", cwd=second)
 
 
 def test_a_command_of_a_shared_run_may_claim_and_commit_under_another_name(box, second):
