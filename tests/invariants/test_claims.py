@@ -13,7 +13,7 @@ from synapse_git.base.constants import (
     MAXIMUM_TTL_SECONDS,
     MINIMUM_TTL_SECONDS,
 )
-from synapse_hub.core.commands import AdoptClaim, ExpireDue, Heartbeat, RegisterWorktree
+from synapse_hub.core.commands import AdoptClaim, ExpireDue, HandOff, Heartbeat, RegisterWorktree
 from synapse_hub.core.namespace_owners import Governed, Team
 from synapse_hub.core.persistent_map import Map
 from synapse_hub.core.verdict import Question, Verdict
@@ -134,6 +134,19 @@ def test_inv_me_3_the_earlier_claim_commits_only_outside_a_team(tmp_path: Path, 
         verdict = Verdict(replace(rig.hub.state, team=team), Question("ben", "one", "wt:1", "commit"), rig.hub.now())
         verdict.judge(["src/a"])
         assert verdict.refused is in_team
+
+
+def test_inv_me_3_a_handoff_keeps_the_order_and_puts_no_claim_behind_a_shared_one(tmp_path: Path) -> None:
+    with running(tmp_path) as rig:
+        rig.answer(take("early", "ana", ("src/a",), heeds_shared=True))
+        rig.answer(take("s", "ana", ("src",), worktree=""))
+        rig.answer(take("late", "ana", ("src/b",), heeds_shared=True))
+        assert rig.reason(HandOff(agent="ana", task_id="late", to="ben")) == "SCOPE_CONFLICT"
+        assert rig.reason(HandOff(agent="ana", task_id="s", to="ben")) == "SCOPE_CONFLICT"
+        rig.answer(HandOff(agent="ana", task_id="early", to="ben"))
+        verdict = Verdict(rig.hub.state, Question("ben", "", "wt:1", "commit"), rig.hub.now())
+        verdict.judge(["src/a"])
+        assert not verdict.refused
 
 
 def test_inv_me_3_claims_keep_their_order_when_they_move_to_another_namespace(tmp_path: Path) -> None:
