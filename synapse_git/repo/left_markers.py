@@ -1,4 +1,4 @@
-"""Find the conflict markers that a resolution has left in the staged files. Functions may raise `CheckoutError`.
+"""Find the conflict markers that a resolution has left. Functions may raise `CheckoutError`.
 
 The index lists the files that had a conflict, with the versions that Git merged, also after `git add`.
 So it does not matter whether a merge, a rebase, a pick or a stash caused the conflict.
@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
-from synapse_git.repo import git, refs, uncommitted
+from synapse_git.base import files, repo_paths
+from synapse_git.repo import git, lfs, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 
@@ -57,10 +57,34 @@ def find(here: Checkout, env: Mapping[str, str] | None = None) -> list[LeftMarke
                 continue  # Git writes no markers into a file that one side lacks
             blobs = (staged, committed, stages.get(_BASE, ""), stages[_OURS], stages[_THEIRS])
             contents = [objects.read(blob, _MAX_FILE_BYTES) or b"" for blob in blobs]
+            if contents[0].startswith(lfs.POINTER_START):  # Git marks the pointer, and LFS stores that as a new file
+                on_disk = _read(here.root, path)
+                contents[0] = on_disk if on_disk.startswith(lfs.POINTER_START) else b""
             line = _first_new_marker(contents, _marker_size(here.root, path))
             if line and not _is_earlier_conflict(here.root, path, stages[_OURS], committed):
                 found.append(LeftMarker(path, line))
     return found
+
+
+def in_files(here: Checkout) -> list[LeftMarker]:
+    """Like `find`, for the files on disk, whether they are staged, committed or neither."""
+    found = []
+    with closing(GitObjects(here.common_dir)) as objects:
+        for path, stages in conflicts(here.root).items():
+            if _OURS not in stages or _THEIRS not in stages:
+                continue
+            blobs = (stages.get(_BASE, ""), stages[_OURS], stages[_THEIRS])
+            sides = [objects.read(blob, _MAX_FILE_BYTES) or b"" for blob in blobs]
+            if line := _first_new_marker([_read(here.root, path), b"", *sides], _marker_size(here.root, path)):
+                found.append(LeftMarker(path, line))
+    return found
+
+
+def _read(root: str, path: str) -> bytes:
+    try:
+        return files.read(f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}", _MAX_FILE_BYTES)
+    except OSError:  # deleted, or a submodule
+        return b""
 
 
 def _staged_blobs(repository: git.Repository) -> dict[str, tuple[str, str]]:

@@ -13,6 +13,8 @@ _UPLOAD = re.compile(rb"^[^#\n]*lfs pre-push", re.MULTILINE)
 _POINTER = re.compile(rb"version https://git-lfs\S+\n(?:ext-.*\n)*oid sha256:([0-9a-f]{64})\nsize (\d{1,20})\n")
 _MAX_HOOK_BYTES = 1 << 20
 
+POINTER_START = b"version https://git-lfs.github.com/spec/v1\n"
+
 
 def is_used(common_dir: str) -> bool:
     """Has Git LFS ever run in the repository?"""
@@ -42,7 +44,7 @@ def pointer_to(content: bytes) -> bytes:
     if not content or is_pointer(content):
         return content
     digest = digests.of("sha256", content).hex().encode()
-    return b"version https://git-lfs.github.com/spec/v1\noid sha256:%s\nsize %d\n" % (digest, len(content))
+    return POINTER_START + b"oid sha256:%s\nsize %d\n" % (digest, len(content))
 
 
 def content(common_dir: str, pointer: bytes, most: int) -> bytes | None:

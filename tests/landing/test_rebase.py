@@ -101,9 +101,9 @@ def test_a_conflict_stops_in_place_and_the_repeat_says_what_is_missing(project, 
     assert "|    9: 9\n  |   10: <<<<<<< HEAD\n  |   11: theirs\n  |   12: =======\n  |   13: mine\n" in stopped.text
     assert "\x1b" not in stopped.text
 
-    assert rebase(project, cart)["detail"] == "conflict markers are left in n"
+    assert rebase(project, cart)["detail"] == "conflict markers are left in n:10"
     project.sh("git add n", cart)
-    assert rebase(project, cart)["detail"] == "conflict markers are left in n"
+    assert rebase(project, cart)["detail"] == "conflict markers are left in n:10"
     project.sh(f"seq 20 >n; {change(10, 'both')}", cart)
     assert rebase(project, cart)["detail"] == "your resolution is not staged in n"
     assert "on origin/main is unfinished" in rebase(project, cart, "main")["detail"]
@@ -165,6 +165,70 @@ def test_it_does_not_go_on_with_a_rebase_of_somebody_else(project, cart):
     assert rebase(project, cart, agent="bob")["reason"] == "busy"
     assert rebase(project, cart, "origin/main", "--dry-run", agent="ann")["status"] == "planned"
     assert rebase(project, cart, agent="ann")["status"] == "landed"
+
+
+@pytest.mark.parametrize("successor", ["session", "person"])
+def test_somebody_else_goes_on_when_the_session_has_ended(project, cart, successor):
+    conflict(project, cart)
+    first = working(project, cart)
+    first.run(REBASE, check=False)
+    first.write("n", "both\n")
+    first.exit()
+    if successor == "person":
+        project.sh(f"git add -u && {REBASE}", cart)
+    else:
+        second = working(project, cart)
+        second.run(f"git add -u && {REBASE}")
+        second.exit()
+    assert project.at("cart^") == project.at("origin/main")
+
+
+def test_the_advice_works_where_the_checkout_was_named(project, cart):
+    conflict(project, cart)
+    stopped = project.box.synapse("-C", str(cart), "land", "--rebase", "origin/main", cwd=project.root)
+    project.sh("echo both >../cart/n; echo edit >>NEWS")
+    before = project.status()
+    (printed,) = [line for line in stopped.text.splitlines() if "add -u" in line]
+    project.sh(printed)
+    assert project.at("cart^") == project.at("origin/main")
+    assert project.status() == before
+
+
+def test_a_lone_marker_stops_it_until_the_printed_override_is_given(project, cart):
+    conflict(project, cart)
+    agent = working(project, cart)
+    agent.run(REBASE, check=False)
+    agent.write("n", "Heading\n=======\n")
+    refusal = agent.run(f"git add -u && {REBASE}", check=False).result.text
+    assert "markers are left in n:2" in refusal
+    agent.run(refusal.partition("Then: ")[2].splitlines()[0])
+    assert project.at("cart^") == project.at("origin/main")
+    agent.exit()
+
+
+def test_committed_markers_stop_it(project, cart):
+    conflict(project, cart)
+    rebase(project, cart)
+    project.sh("git commit -qam mine", cart)
+    assert rebase(project, cart)["detail"] == "conflict markers are left in n:10"
+
+
+def test_an_edit_of_another_file_is_not_called_a_resolution(project, cart):
+    conflict(project, cart)
+    rebase(project, cart)
+    project.sh("echo both >n; echo edit >>NEWS", cart)
+    assert rebase(project, cart)["detail"].startswith("Git cannot go on with unstaged edits in NEWS")
+
+
+def test_secret_and_binary_files_are_named_without_their_lines(project, cart):
+    project.sh("git config filter.crypt.clean cat; echo 'vault filter=crypt' >.git/info/attributes")
+    script = "echo KEY=$side >.env; echo KEY=$side >vault; printf 'a\\0%s' $side >image"
+    commit(project, cart, f"side=mine; {script}")
+    upstream(project, f"side=theirs; {script}")
+    outcome = rebase(project, cart)
+    assert outcome["paths"] == [".env", "image", "vault"]
+    assert "KEY" not in str(outcome)
+    assert "may be binary" in str(outcome["output"])
 
 
 @pytest.mark.parametrize("obstacle", ["first checkout", "edit", "detached edit", "agent"])

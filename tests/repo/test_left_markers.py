@@ -1,6 +1,7 @@
 """Which staged files still have the markers of their conflict."""
 
 import os
+import shutil
 import subprocess
 
 import pytest
@@ -46,6 +47,14 @@ def test_markers_are_found_with_windows_line_ends(tmp_path):
     assert found(tmp_path, f"git merge side; grep -v '^[<>]' 'a b' >c; mv c 'a b'; {MERGE}", r"top\r\n", r"\r\n") == [
         ("a b", 3)
     ]
+
+
+@pytest.mark.skipif(not shutil.which("git-lfs"), reason="needs Git LFS")
+def test_markers_are_found_in_an_lfs_pointer(tmp_path):
+    in_lfs = "git lfs install --skip-repo; echo '*.bin filter=lfs merge=lfs' >.git/info/attributes"
+    add = "add() { echo $1 >c.bin; git add c.bin; git commit -qm $1; }"
+    script = f"{in_lfs}; {add}; git switch -qc other; add one; git switch -q main; add two; git merge other; git add -u"
+    assert found(tmp_path, script) == [("c.bin", 2)]
 
 
 def test_an_example_in_the_file_does_not_hide_a_real_conflict(tmp_path):

@@ -26,7 +26,8 @@ def invocation(context: Context, *, by_pr: bool = False, is_rebase: bool = False
     # Some agents run their commands in a terminal at which nobody sits.
     attended = sys.stdin is not None and sys.stdin.isatty() and not agent_names.by_agent(context.env)
     report = _Report(context, by_pr=by_pr, is_rebase=is_rebase)
-    return Invocation(context, context.agent_option, worktree_setup.registry(context), report, attended)
+    worktrees = worktree_setup.registry(context)
+    return Invocation(context, context.agent_option, worktrees, report, attended, bool(context.directory_option))
 
 
 def closing_lines(

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import first_checkout, heads
 from synapse_git.merging import merged_branches
@@ -69,10 +69,6 @@ class Pull(NamedTuple):
     @property
     def is_fetched(self) -> bool:
         return self.ref.startswith(FETCHED)
-
-    @property
-    def rebase_command(self) -> str:
-        return f"synapse-git land --rebase {texts.shell_operand(self.name)}"
 
 
 def read(here: Checkout) -> dict[str, Branch]:

@@ -49,6 +49,7 @@ class Invocation:
     """``agent_option``: the name that the user chose to act under, or ''. Git's hooks and the tests get it too.
 
     ``attended``: a person at a terminal can type a password.
+    ``is_elsewhere``: the checkout was named with ``-C``, so printed commands must name it too.
     """
 
     caller: Caller
@@ -56,6 +57,7 @@ class Invocation:
     worktrees: WorktreeRegistry
     reporter: Reporter
     attended: bool = False
+    is_elsewhere: bool = False
 
     @property
     def checkout(self) -> Checkout:

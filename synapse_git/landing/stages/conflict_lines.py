@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from synapse_git.base import files, repo_paths, texts
+from synapse_git.merging import secret_files
+from synapse_git.merging.attributes import Attributes
+from synapse_git.repo.checkout import Checkout
 
 UNMERGED = {
     "UU": "changed by both sides",
@@ -23,12 +26,18 @@ _MAX_LINE_CHARACTERS = 1000
 _MAX_FILE_BYTES = 8 << 20
 
 
-def of_files(root: str, states: Mapping[str, str]) -> list[str]:
+def of_files(here: Checkout, states: Mapping[str, str]) -> list[str]:
     """List each file with its numbered conflicting lines, safe to show. ``states``: its letters in ``git status``."""
+    attributes = Attributes(here.common_dir)
     shown = []
     for path, state in states.items():
         shown.append(f"{repo_paths.show(path)}: {UNMERGED.get(state, 'changed')}")
-        shown.extend(_marked_lines(f"{root}/{path}"))
+        if secret_files.may_be_secret(here.root, path, attributes):
+            shown.append("  Its lines are not shown, since it may be secret or has a filter.")
+        elif lines := [*_marked_lines(f"{here.root}/{path}")]:
+            shown.extend(lines)
+        elif state in ("UU", "AA"):
+            shown.append("  It may be binary, or resolved already. Check its content before you stage it.")
     if len(shown) > _MAX_LINES:
         return [*shown[:_MAX_LINES], f"and {len(shown) - _MAX_LINES} more lines. Read the files for those"]
     return shown
@@ -50,16 +59,5 @@ def _marked_lines(path: str) -> Iterator[str]:
             is_inside = False
     for number, line in enumerate(lines, 1):
         if number in wanted:
-            yield f"{number:>4}: {_as_text(line)}"
-
-
-def _as_text(line: str) -> str:
-    """Escape what a terminal would obey. Tabs and spaces stay, since an edit must match them."""
-    text = line.removesuffix("\r")
-    shown = []
-    for character in text[:_MAX_LINE_CHARACTERS]:
-        is_safe = character == "\t" or character.isprintable()
-        shown.append(character if is_safe else texts.said(character))
-    if len(text) > _MAX_LINE_CHARACTERS:
-        shown.append("…")
-    return "".join(shown)
+            text = texts.source_line(line.removesuffix("\r"), most=_MAX_LINE_CHARACTERS)
+            yield f"{number:>4}: {text}"

@@ -8,8 +8,7 @@ from contextlib import closing, suppress
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire, show
-from synapse_git.history.storage.selection import Patterns, Selection
-from synapse_git.merging import hunks
+from synapse_git.merging import hunks, secret_files
 from synapse_git.merging.attributes import Attributes
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.outlines.contents import Contents, on_disk
@@ -20,8 +19,6 @@ from synapse_hub.guard.calls.notices import excerpts
 
 # A longer notice would be cut before its advice.
 _MAX_BYTES = 2400
-# Ignored files are never compared. But somebody may have forgotten to ignore one of these.
-_SECRETS = (".env*", "*.env", "*.local", "*.tfvars", "*secret*", "*credential*", "*.pem", "*.key", ".npmrc", ".netrc")
 
 
 class ConflictQuotes:
@@ -63,7 +60,7 @@ class ConflictQuotes:
         """Find the other side's changes that conflict with ours. Raises: CheckoutError."""
         here, their_root = self._here, from_wire(change.worktree)
         attributes = Attributes(here.common_dir)
-        if _may_be_secret(their_root or here.root, path, attributes):
+        if secret_files.may_be_secret(their_root or here.root, path, attributes):
             return []
         with closing(GitObjects(here.common_dir)) as objects:
             contents = Contents(objects, attributes)
@@ -75,13 +72,6 @@ class ConflictQuotes:
             return []
         clashing = {their.first: their for _, their in hunks.clashes(base, ours, theirs)}
         return [*clashing.values()]
-
-
-def _may_be_secret(root: str, path: str, attributes: Attributes) -> bool:
-    """Go by its name, by the user's list for the history, and by a filter, which may encrypt it."""
-    if Patterns.of(_SECRETS).cover(path) or Selection.read(root).excluded.cover(path):
-        return True
-    return attributes.of(root, path).has_filter
 
 
 def _rows(changes: Sequence[Hunk]) -> Iterator[str]:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import texts
 from synapse_git.history.lines import line_matching
 
 MAX_LINES = 20
@@ -76,8 +76,5 @@ def _trigrams(text: bytes) -> set[tuple[bytes, ...]]:
 
 
 def printable(line: bytes) -> str:
-    """Escape control characters. Tabs and blanks stay, because the retry has to quote them."""
-    text = line_matching.without_end(line).decode(errors="replace")
-    if len(text) > _MAX_COLUMNS:
-        text = text[:_MAX_COLUMNS] + "…"
-    return "".join(char if char.isprintable() or char == "\t" else repo_paths.show(char) for char in text)
+    """Decode a line, and make it safe to show."""
+    return texts.source_line(line_matching.without_end(line).decode(errors="replace"), most=_MAX_COLUMNS)

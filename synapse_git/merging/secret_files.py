@@ -1,0 +1,16 @@
+"""Tell which files must not be quoted to an agent that has not asked for them."""
+
+from __future__ import annotations
+
+from synapse_git.history.storage.selection import Patterns, Selection
+from synapse_git.merging.attributes import Attributes
+
+# Ignored files never conflict. But somebody may have forgotten to ignore one of these.
+_SECRETS = (".env*", "*.env", "*.local", "*.tfvars", "*secret*", "*credential*", "*.pem", "*.key", ".npmrc", ".netrc")
+
+
+def may_be_secret(root: str, path: str, attributes: Attributes) -> bool:
+    """Go by its name, by the user's list for the history, and by a filter, which may encrypt it."""
+    if Patterns.of(_SECRETS).cover(path) or Selection.read(root).excluded.cover(path):
+        return True
+    return attributes.of(root, path).has_filter
