@@ -149,7 +149,7 @@ def _behind_note(root: str) -> str:
     note = f"the branch is {distance.describe()}"
     if not distance.may_rebase:
         return note
-    return f"{note}. To update it: synapse-git -C {texts.shell(root)} {distance.rebase_arguments()}"
+    return f"{note}. To update it: synapse-git -C {texts.shell(root)} land --rebase {texts.shell(distance.base.short)}"
 
 
 def _subdirectory_note(context: Context, root: str) -> str:
