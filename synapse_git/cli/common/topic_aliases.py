@@ -181,6 +181,10 @@ SECTIONS = {
     "internals/architecture": {
         "design-decisions": "internals/design",
     },
+    "internals/fault-suites": {
+        "replay-a-day": "internals/fault-suites days-against-git",
+        "add-a-step": "internals/fault-suites days-against-git",
+    },
     "internals/performance": {
         "with-language-models-as-the-agents": "internals/performance",
         "other-benchmarks": "internals/performance",

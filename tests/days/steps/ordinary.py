@@ -1,4 +1,7 @@
-"""The steps of an ordinary day, and how often each occurs in 1,000 shell calls of an agent."""
+"""The steps of an ordinary day, and how often each occurs in 1,000 shell calls of an agent.
+
+The rates of Git, formatters, scripts and `rm` were counted in published sessions. The others are estimates.
+"""
 
 from __future__ import annotations
 
