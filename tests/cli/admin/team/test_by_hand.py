@@ -1,9 +1,11 @@
 """A team whose hub.toml is written by hand: the documented example, and what the commands say about mistakes."""
 
 import re
+import socket
 from pathlib import Path
 
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin
+from tests.support.waiting import until
 
 PAGE = Path(__file__).resolve().parents[4] / "README.md"
 REMOTE = "git@example.com:acme/api.git"
@@ -78,6 +80,14 @@ def test_an_edit_is_mentioned_until_the_hub_reads_it_and_a_broken_one_stops_no_w
     assert "has changed since the hub read it" in box.synapse("team", "status").out
     box.done("synapse-git", "hub", "restart")
     assert "has changed" not in box.done("synapse-git", "team", "status")
+
+
+def test_hub_status_warns_if_another_program_has_the_address(box):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        save(box, f'listen = "127.0.0.1:{other.getsockname()[1]}"\n{OWNED}')
+        box.done("synapse-git", "hub", "restart")
+        # On a busy machine the hub answers before it has tried the address.
+        assert until(lambda: "listen in hub.toml cannot be opened" in box.synapse("hub", "status").err)
 
 
 def test_doctor_says_that_a_clone_matches_no_team_and_its_advice_adds_it(box):
