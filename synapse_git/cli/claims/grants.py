@@ -53,7 +53,10 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
         place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
         is_typed_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.TYPED
         if is_typed_in_checkout and context.checkout.project() is None:
-            effect = "Your claim does not stop its holder from committing the files that it had first."
+            effect = (
+                "Your claim does not stop its holder from committing the files that it had first. "
+                "You cannot commit those there until it has released them."
+            )
         elif other["worktree"]:
             effect = "Neither of you can commit it there before the other has released it."
         elif context.checkout.project() is None:

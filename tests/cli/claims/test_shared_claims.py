@@ -52,6 +52,7 @@ def test_the_earlier_claim_is_renewed_handed_over_and_committed(box, repo, secon
     box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
     later = box.synapse("claim", "--shared", "src", "-t", "login", agent="ana")
     assert later.code == 0 and "does not stop its holder from committing" in later.err
+    assert "You cannot commit those there" in later.err and "bob" in commit(box, "ana", "src/a.py", second).err
 
     box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
     assert box.synapse("claim", "--add", "src/b.py", "-t", "speed", agent="bob", cwd=second).code == 1
