@@ -52,10 +52,16 @@ def _wait(context: Context, base: str) -> None:
                 _ask(context, request, "leave")
                 return
             if names != announced:
-                output.message(f"Waiting up to {left_s:.0f} s in the queue to test and publish, behind {names}.")
+                output.message(f"Waiting up to {left_s:.0f} s in the queue, behind {names}. {_why(ahead)}")
                 announced = names
             time.sleep(_POLL_S)
             ahead = _ask(context, request, "poll")
+
+
+def _why(ahead: list[str]) -> str:
+    if len(ahead) == 1:
+        return "That agent is testing its work and about to publish it. Your call then goes on by itself."
+    return "Those agents test and publish their work first. Your call then goes on by itself."
 
 
 def _ask(context: Context, request: dict[str, object], action: str) -> list[str]:

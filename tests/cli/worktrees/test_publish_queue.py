@@ -110,6 +110,7 @@ def test_calls_go_in_the_order_of_arrival_and_each_tests_once(project, line):
     agents = [writer(project, in_worktree=line == IN_WORKTREE) for _ in range(3)]
     first = Call(agents[0], line).until_testing()
     second = Call(agents[2], line).until_behind(first)
+    assert "That agent is testing its work and about to publish it. Your call then goes on by itself." in second.read()
     third = Call(agents[1], line).until_behind(first, second)
 
     assert first.finish() == 0
