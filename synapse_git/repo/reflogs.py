@@ -65,6 +65,15 @@ def of(common_dir: str, ref: str) -> list[RefMove]:
     return read(common_dir, [ref])[ref]
 
 
+def was_renamed(common_dir: str, old: str, new: str) -> bool:
+    """Is the branch ``new`` the former ``old``, whose name no other branch has taken? Raises: CheckoutError."""
+    if not old or not new:
+        return False
+    old_ref, new_ref = f"refs/heads/{old}", f"refs/heads/{new}"
+    logs = read(common_dir, [old_ref, new_ref])
+    return not logs[old_ref] and any(move.message.startswith(f"Branch: renamed {old_ref} ") for move in logs[new_ref])
+
+
 def commits(repository: git.Repository, ref: str) -> list[str]:
     """List the commit of each entry of a reflog, newest first. Raises: CheckoutError, also if ``ref`` is missing."""
     return git.output(repository, "rev-list", "--walk-reflogs", ref, "--").split()

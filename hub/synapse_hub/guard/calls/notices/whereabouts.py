@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage.store import HistoryError
-from synapse_git.repo import checkout, git, uncommitted
+from synapse_git.repo import checkout, git, reflogs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import read_intent
@@ -22,17 +23,18 @@ from synapse_hub.guard.calls.notices import wording
 from synapse_hub.guard.claims import move_notices
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.dialects.agent_event import Moment
-from synapse_hub.guard.rules.commands import own_commands
+from synapse_hub.guard.rules.commands import own_commands, resolve
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched
-from synapse_hub.guard.shell.model.effects import MovesHead
+from synapse_hub.guard.shell.model.effects import Effect, Lands, MovesHead, Removes, Step
 from synapse_hub.guard.shell.parser import TooComplex
 from synapse_hub.guard.work.git_operation import rebase_key
 
 _MAX_STORED = 10_000
 _KIND = "session-branch-1"
 _MAY_CHANGE_DIRECTORY = re.compile(r"\b(cd|pushd|popd)\b")
-_MAY_SWITCH = re.compile(r"\s(switch|checkout|bisect|rebase|symbolic-ref|land|stash branch|branch -[mM])(\s|$)")
+# Other command lines neither switch nor commit, so they are not parsed.
+_MAY_USE_GIT = re.compile(r"\b(git|gh|glab)\b")
 _REPEAT = "If the commit belongs there, run the call again."
 
 
@@ -58,6 +60,8 @@ class Whereabouts:
         """Queue a notice of what has changed, and store the branch that the agent knows after this hook."""
         self._compare_checkout(run, home.outer)
         self._compare_branch(run, home)
+        if (waiting := self._waiting_switches(run.agent, home)) and _has_chosen_branch(run, home):
+            self._notices.withdraw(run.agent, waiting)
         if run.event.session and not run.event.subagent:
             with suppress(HistoryError):  # a full disk must not hold back the other notices
                 self._store(run.event.session, home, self._notices.branch(run.agent, home.root) or "")
@@ -78,9 +82,8 @@ class Whereabouts:
 
     def expect_switch(self, run: HookRun) -> None:
         """If an allowed call may switch branches, accept the next branch that is seen. No hook may report its end."""
-        if _MAY_SWITCH.search(run.event.command):
-            for here in run.checkouts.visited():
-                self._notices.forget_branch(run.agent, here.root)
+        for root in _switched_roots(run):
+            self._notices.forget_branch(run.agent, root)
 
     def _compare_checkout(self, run: HookRun, here: Checkout) -> None:
         """Subagents can share one working directory, so a sibling's ``cd`` moves them all. Raises: Denied."""
@@ -95,7 +98,8 @@ class Whereabouts:
         left = known[-1].removeprefix(prefix) if known else ""
         place = _describe(here)
         if not left:
-            if _is_stray_folder(here, event.directory):
+            is_in_submodule = run.home != here
+            if not is_in_submodule and _looks_like_worktree(here, event.directory):
                 notices.add(run.agent, f"synapse-git: This folder is not a worktree. Git acts on {place}.")
         elif event.moment is Moment.AFTER and _MAY_CHANGE_DIRECTORY.search(event.command):
             if notices.branch(run.agent, here.root) is None:
@@ -117,10 +121,14 @@ class Whereabouts:
         # A rebase, a bisection and a landing detach HEAD only for a while.
         if before == branch or rebase_key(here.git_dir) or move_notices.is_landing(self._guard.services, here):
             return
-        is_own_switch = run.event.moment is Moment.AFTER and _MAY_SWITCH.search(run.event.command)
+        is_own_switch = run.event.moment is Moment.AFTER and here.root in _switched_roots(run)
         # A notice that waits already has the branch that the agent knows.
         if before is not None and not is_own_switch and not self._waiting_switches(run.agent, here):
-            self._notices.post(run.agent, BranchSwitched(here.root, before))
+            if reflogs.was_renamed(here.common_dir, before, branch):
+                text = f"The branch {texts.said(before)} was renamed to {texts.said(branch)}."
+                self._notices.add(run.agent, f"synapse-git: {text}")
+            else:
+                self._notices.post(run.agent, BranchSwitched(here.root, before))
         self._notices.set_branch(run.agent, here.root, branch)
 
     def _refuse_if_switched(self, agent: str, here: Checkout) -> None:
@@ -145,24 +153,79 @@ class Whereabouts:
         trim(self._stored, _MAX_STORED)
 
 
+def _git_steps(run: HookRun) -> Iterator[tuple[Step, Checkout | None]]:
+    """Yield the call's steps that use Git, each with its checkout. Raises: CheckoutError, TooComplex."""
+    if not _MAY_USE_GIT.search(run.event.command):
+        return
+    steps = [step for step in read_intent(run.event).steps if step.is_git or _commits_or_lands(step)]
+    for step in resolve.settled(steps):
+        yield step, run.checkouts.around(step.directory) if step.directory else run.home
+
+
+def _commits_or_lands(step: Step) -> bool:
+    return step.name == own_commands.COMMIT or any(isinstance(effect, Lands) for effect in step.effects)
+
+
+def _switched_roots(run: HookRun) -> set[str]:
+    """Find the checkouts that the call itself may leave on another branch."""
+    roots = set[str]()
+    with suppress(CheckoutError, TooComplex):  # then the agent hears of its own switch too
+        for step, here in _git_steps(run):
+            for effect in step.effects:
+                if isinstance(effect, Removes):  # the next worktree at this path has a branch of its own
+                    roots.update(effect.paths)
+                elif here and _may_change_branch(effect):
+                    roots.add(here.root)
+    return roots
+
+
+def _may_change_branch(effect: Effect) -> bool:
+    match effect:
+        case MovesHead("rebase"):
+            return effect.replays is not None
+        case MovesHead():
+            return effect.how != "pull"
+        case Lands():
+            return not effect.rebase
+    return False
+
+
 def _commit_places(run: HookRun) -> list[Checkout]:
     """List the checkouts in which the call commits, unless it has chosen their branch first."""
-    if "commit" not in run.event.command:
-        return []
     places, switched = [], []
-    for step in read_intent(run.event).steps:
-        here = run.checkouts.around(step.directory) if step.directory else run.home
-        if any(isinstance(effect, MovesHead) and effect.how == "switch" for effect in step.effects):
+    for step, here in _git_steps(run):
+        if any(map(_chooses_branch, step.effects)):
             switched.append(here)
         elif here and here not in switched and step.name in ("git commit", own_commands.COMMIT):
             places.append(here)
     return places
 
 
-def _is_stray_folder(here: Checkout, directory: str) -> bool:
-    """Is ``directory`` a folder in which Git tracks nothing, like the one that a removed worktree leaves?"""
+def _has_chosen_branch(run: HookRun, home: Checkout) -> bool:
+    """Has the call that just ended made an earlier switch irrelevant?"""
+    if run.event.moment is Moment.AFTER and not run.event.failed:
+        with suppress(CheckoutError, TooComplex):
+            return any(here == home and any(map(_chooses_branch, step.effects)) for step, here in _git_steps(run))
+    return False
+
+
+def _chooses_branch(effect: Effect) -> bool:
+    """A new branch that starts at HEAD would still begin on the wrong one."""
+    match effect:
+        case MovesHead("switch"):
+            return True
+        case MovesHead("new branch"):
+            return effect.target != "HEAD"
+    return False
+
+
+def _looks_like_worktree(here: Checkout, directory: str) -> bool:
+    """Is ``directory`` like the folder that a removed worktree leaves, and not just a new one of the project?"""
     inner = os.path.relpath(directory, here.root)
-    return inner != "." and not git.output(here.root, "ls-files", "--", *uncommitted.specs([inner]))
+    if inner == ".":
+        return False
+    may_hold_worktree = "worktree" in inner or git.output(here.root, "check-ignore", "--", f"./{inner}", ok=(0, 1))
+    return bool(may_hold_worktree) and not git.output(here.root, "ls-files", "--", *uncommitted.specs([inner]))
 
 
 def _describe(here: Checkout) -> str:

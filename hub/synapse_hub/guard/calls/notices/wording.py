@@ -150,7 +150,8 @@ def _branch_switched(guard: Guard, here: Checkout, notice: kinds.BranchSwitched)
     if is_back or move_notices.is_landing(guard.services, here):
         return ""
     now, before = (texts.said(name) or "a commit without a branch" for name in (branch, notice.before))
-    return f"{repo_paths.show(here.root)} is on {now} now, not on {before} any more: somebody has switched it."
+    root = repo_paths.show(here.root)
+    return f"{root} is on {now} now, not on {before} any more: somebody or a script has switched it."
 
 
 def _committed(guard: Guard, here: Checkout, notice: kinds.Committed) -> str:

@@ -17,26 +17,56 @@ def test_an_agent_that_stays_in_the_main_checkout_hears_nothing_also_of_its_own_
     assert agent.heard() == ""
 
 
-@pytest.mark.parametrize("call", [f"echo more >>src/a.py && {COMMIT} -a", "synapse-git commit -m mine"])
+@pytest.mark.parametrize("call", [f"echo more >>src/a.py && {COMMIT} -a", "synapse-git commit -m mine", "git ci"])
 def test_a_commit_is_refused_once_after_a_switch_that_the_agent_has_not_heard_of(box, repo, call):
     agent = SimulatedAgent.started(box, repo)
-    sh(box, repo, "git switch -q side")
+    sh(box, repo, "git config alias.ci commit; git switch -q side")
     assert "is on side now, not on main any more" in agent.dry_run(call).refusal
     assert agent.run(COMMIT).told == ""
 
 
-def test_a_switch_during_the_agents_own_command_is_told_and_then_stops_no_commit(box, repo):
+@pytest.mark.parametrize(
+    "call", ["make test", "git commit -m 'Mend the checkout page' && make", "git checkout src/a.py && make"]
+)
+def test_a_switch_during_the_agents_own_command_is_told_and_then_stops_no_commit(box, repo, call):
     agent = SimulatedAgent.started(box, repo)
-    agent.begin_command("make test")
+    agent.begin_command(call)
     sh(box, repo, "git switch -q side")
     assert "is on side now" in agent.end().told
     assert agent.run(COMMIT).ok
 
 
-def test_a_call_that_chooses_its_branch_first_may_commit(box, repo):
+@pytest.mark.parametrize("choice", ["git switch -q main", "git checkout -q main", "git checkout -qb login main"])
+def test_a_call_that_chooses_its_branch_first_may_commit(box, repo, choice):
     agent = SimulatedAgent.started(box, repo)
     sh(box, repo, "git switch -q side")
-    assert agent.run(f"git switch -q main && {COMMIT}").told == ""
+    assert agent.run(f"{choice} && {COMMIT}").told == ""
+
+
+def test_an_own_switch_by_an_alias_is_no_news(box, repo):
+    sh(box, repo, "git config alias.co checkout")
+    assert SimulatedAgent.started(box, repo).run("git co -q side").told == ""
+
+
+def test_a_renamed_branch_is_told_as_such_and_stops_no_commit(box, repo):
+    agent = SimulatedAgent.started(box, repo)
+    sh(box, repo, "git branch -m trunk")
+    assert agent.run(COMMIT).told == "synapse-git: The branch main was renamed to trunk."
+
+
+def test_a_new_worktree_at_the_path_of_a_removed_one_was_not_switched(box, repo):
+    agent, tree = SimulatedAgent.started(box, repo), f"{repo}-tree"
+    for branch in ("one", "two"):
+        agent.run(f"git worktree add -q -b {branch} {tree}")
+        assert "switched" not in agent.run(f"cd {tree} && {COMMIT}").told
+        agent.run(f"git worktree remove {tree}")
+
+
+@pytest.mark.parametrize("folder", ["new", "worktree-tools/src"])
+def test_a_new_folder_or_one_of_a_submodule_is_not_taken_for_a_removed_worktree(box, repo, folder):
+    add = f"git -c protocol.file.allow=always submodule -q add {repo} worktree-tools"
+    sh(box, repo, f"mkdir new; {add}; git commit -qm tools")
+    assert SimulatedAgent.started(box, repo / folder).heard() == ""
 
 
 def test_an_own_switch_whose_end_no_hook_reports_stops_no_commit(box, repo):
