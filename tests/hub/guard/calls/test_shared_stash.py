@@ -54,6 +54,41 @@ def test_a_pop_waits_for_a_stash_that_is_still_to_come(agents):
         assert BUSY in two.run(AROUND.format("true"), check=False).refusal
 
 
+def test_a_pop_waits_for_a_stash_that_follows_the_others_pop(agents):
+    one, two = agents
+    one.run("git stash -q")
+    with running(one, "git stash pop -q && {} && git stash -q"):
+        assert BUSY in two.run(AROUND.format("true"), check=False).refusal
+
+
+def test_a_stash_waits_for_a_pop_from_below_the_top_that_follows_tests(agents):
+    one, two = agents
+    one.run("git stash -q")
+    two.run("git stash -q")
+    two.write("src/b.py", "again\n")
+    with running(one, "{} && git stash pop -q 1"):
+        assert BUSY in two.run("git stash -q", check=False).refusal
+    assert changed(one) == ["src/a.py"]
+
+
+def test_a_pop_from_below_is_not_mistaken_for_the_one_that_is_still_to_come(agents):
+    one, two = agents
+    two.run("git stash -q")
+    one.run("git stash -q")
+    with running(one, "{} && git stash pop -q"):
+        two.run(f"cd {two.cwd} && git stash pop -q 1")
+        assert BUSY in two.run("git stash -q", check=False).refusal
+    assert (changed(one), changed(two)) == (["src/a.py"], ["src/b.py"])
+
+
+def test_a_call_that_has_popped_keeps_nobody_waiting(agents):
+    one, two = agents
+    one.run("git stash -q")
+    with running(one, "git stash pop -q && {}"):
+        two.run(AROUND.format("true"))
+    assert changed(two) == ["src/b.py"]
+
+
 def test_subagents_of_one_session_wait_for_each_other(agents):
     session, two = agents
     assert session.begin("Bash", {"command": AROUND.format("true")}, agent_id="first").ok

@@ -18,6 +18,7 @@ from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks.short_wait import ShortWait
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.records.command_processes import CommandProcesses
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Effect, Step, TakesStash
@@ -41,13 +42,15 @@ class _Use(NamedTuple):
     """What one call does to one repository's stash. ``entries`` and ``stamp``: the stash when the call was admitted.
 
     ``pushes`` and ``takes``: the checkout of each such step. ``repeats``: one of them is in a loop.
+    ``takes_first``: the first of them takes an entry.
     """
 
     common_dir: str
     pushes: Sequence[Checkout]
     takes: Sequence[Checkout]
     repeats: bool
-    entries: frozenset[str] = frozenset()
+    takes_first: bool
+    entries: Sequence[str] = ()
     stamp: object = None
 
     @property
@@ -62,10 +65,17 @@ class _Use(NamedTuple):
         return refs.stash_stamp(self.common_dir) != self.stamp
 
     def is_done(self) -> bool:
-        """Is it through with the stash? The rest of its line, such as long tests, need not keep anybody waiting."""
+        """Have its stash steps run? The rest of its line, such as long tests, need not keep anybody waiting."""
         if self.repeats or len(self.pushes) > 1 or len(self.takes) > 1 or not self.has_begun():
             return False
-        return not self.takes or self.entries.issuperset(refs.stash(self.common_dir))
+        if not self.takes:
+            return True
+        current = set(refs.stash(self.common_dir))
+        has_new_entry = not current.issubset(self.entries)
+        if not self.takes_first:
+            return not has_new_entry
+        has_taken = current.isdisjoint(self.entries[:1])
+        return has_taken and (has_new_entry or not self.pushes)
 
 
 class SharedStash:
@@ -75,13 +85,13 @@ class SharedStash:
         self._lock = threading.Lock()
         self._uses: dict[OpenCall, list[_Use]] = {}
 
-    def enter(self, call: OpenCall, run: HookRun, steps: Sequence[Step]) -> None:
+    def enter(self, call: OpenCall, run: HookRun, intent: Intent) -> None:
         """Wait until ``call`` clashes with no other. A waiting call holds nothing, so two cannot deadlock.
 
         Raises:
             Denied: the other call takes too long.
         """
-        if uses := _uses(run, steps):
+        if uses := _uses(run, intent):
             ShortWait().until_clear(lambda: self._admit(call, uses))
 
     def leave(self, call: OpenCall) -> None:
@@ -113,21 +123,23 @@ class SharedStash:
         return None
 
 
-def _uses(run: HookRun, steps: Sequence[Step]) -> list[_Use]:
-    """One for each repository. An autostash does not count, since Git keeps it off the list."""
+def _uses(run: HookRun, intent: Intent) -> list[_Use]:
+    """List the call's uses, one for each repository. An autostash does not count, since Git keeps it off the list."""
     by_repository = defaultdict[str, list[tuple[Checkout, Step]]](list)
-    for step in steps:
+    for step in intent.steps:
         if _pushes(step) or _takes(step):
             here = run.checkouts.around(step.directory) if step.directory else run.home
             if here:
                 by_repository[here.common_dir].append((here, step))
     uses = []
     for common_dir, placed in by_repository.items():
-        if len(placed) == 1 and _reaches_below_top(steps[0]):
-            continue  # it runs right after its check, and leaves the top entry where it is
+        _, first = placed[0]
+        if len(placed) == 1 and _reaches_below_top(first) and _runs_at_once(first, intent):
+            continue  # its position has just been checked, and it leaves the top entry where it is
         pushes = [here for here, step in placed if _pushes(step)]
         takes = [here for here, step in placed if _takes(step)]
-        uses.append(_Use(common_dir, pushes, takes, repeats=any(step.order.repeats for _, step in placed)))
+        repeats = any(step.order.repeats for _, step in placed)
+        uses.append(_Use(common_dir, pushes, takes, repeats, takes_first=_takes(first)))
     return uses
 
 
@@ -154,8 +166,14 @@ def _reaches_below_top(step: Step) -> bool:
     return not step.order.repeats and any(map(_BELOW_TOP.fullmatch, entries))
 
 
+def _runs_at_once(step: Step, intent: Intent) -> bool:
+    """Does nothing slow, such as tests, come before this step?"""
+    earlier = (command for command in intent.commands if command.order.number < step.order.number)
+    return all(command.program in ("cd", "git") for command in earlier)
+
+
 def _as_of_now(use: _Use) -> _Use:
-    return use._replace(entries=frozenset(refs.stash(use.common_dir)), stamp=refs.stash_stamp(use.common_dir))
+    return use._replace(entries=refs.stash(use.common_dir), stamp=refs.stash_stamp(use.common_dir))
 
 
 def _must_wait(call: OpenCall, use: _Use, other: OpenCall, earlier: _Use) -> bool:
