@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -13,11 +14,11 @@ from synapse_git.repo import checkout, git
 
 
 class Repointed(NamedTuple):
-    """A virtualenv of the main checkout that imports from ``worktree``. ``project``: the folder to install again."""
+    """A virtualenv of the main checkout that imports from ``worktree``. ``projects``: the folders to install again."""
 
     virtualenv: str
     worktree: str
-    project: str
+    projects: Sequence[str]
 
     @property
     def problem(self) -> str:
@@ -29,7 +30,8 @@ class Repointed(NamedTuple):
         python = texts.shell(f"{self.virtualenv}/bin/python")
         has_pip = "pip" in editable_installs.distributions(self.virtualenv)
         install = f"{python} -m pip install" if has_pip else f"uv pip install --python {python}"
-        return f"To point it back:  {install} --no-deps -e {texts.shell(self.project)}"
+        projects = " ".join(f"-e {texts.shell(project)}" for project in self.projects)
+        return f"To point it back:  {install} --no-deps {projects}"
 
 
 def warnings(original: str, root: str, env: Mapping[str, str]) -> Iterator[str]:
@@ -49,15 +51,15 @@ def repointed(common_dir: str) -> list[Repointed]:
     if not os.path.isdir(f"{common_dir}/worktrees"):
         return []
     main = os.path.realpath(checkout.work_tree(common_dir, os.environ))
-    found = []
+    projects = defaultdict[tuple[str, str], set[str]](set)
     with suppress(OSError):
         for virtualenv in filter(virtualenvs.is_virtualenv, (f"{main}/{name}" for name in sorted(os.listdir(main)))):
             for path in map(os.path.realpath, editable_installs.paths_in(virtualenv)):
                 root = layout.root_around(path)
                 if root and _is_source(path, root, main) and _is_linked_to(common_dir, root):
                     project = _project_around(os.path.normpath(f"{main}/{os.path.relpath(path, root)}"), main)
-                    found.append(Repointed(virtualenv, root, project))
-    return [*dict.fromkeys(found)]
+                    projects[virtualenv, root].add(project)
+    return [Repointed(virtualenv, root, sorted(folders)) for (virtualenv, root), folders in projects.items()]
 
 
 def _is_linked_to(common_dir: str, root: str) -> bool:

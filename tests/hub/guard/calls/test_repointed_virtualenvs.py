@@ -34,6 +34,15 @@ def test_the_person_hears_of_it_once_at_the_turns_end(box, repo, worktree):
     assert REPORT not in agent.event("Stop").shown
 
 
+def test_one_command_repairs_all_projects(box, repo, worktree):
+    agent = agent_in(box, worktree)
+    for root in (repo, worktree):
+        box.write("lib/pyproject.toml", "", cwd=root)
+    install(box, repo, worktree)
+    box.write(".venv/lib/python3.11/site-packages/lib.pth", f"{worktree}/lib\n")
+    assert f"--no-deps -e {repo} -e {repo}/lib" in agent.event("Stop").shown
+
+
 def test_it_is_reported_although_a_subagents_worktree_goes_without_a_hook(box, repo, worktree):
     agent = agent_in(box, repo)
     agent.run("true", agent_id="sub", cwd=str(worktree))
