@@ -144,13 +144,14 @@ def staged_as_merged(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
 def as_picked(env: Mapping[str, str], git_dir: str, commit: str = "") -> frozenset[str]:
     """List the files that a running pick or rebase takes from the picked commit exactly as they are there.
 
+    A commit that HEAD already has does not count: a merge would bring nothing, but a pick can undo later work.
     ``commit``: the result of the pick, or '' if that is still in the index. Raises: CheckoutError.
     """
     picked = operations.picked_commit(git_dir)
     if not picked:
         return frozenset()
     differing = between(env, picked, commit) if commit else staged_since(env, picked)
-    return _each(_IN_TREE, [f"{picked}^!"], env).difference(differing)
+    return _each(_IN_TREE, [f"{picked}^!", "^HEAD"], env).difference(differing)
 
 
 def conflicted(directory: str) -> frozenset[str]:

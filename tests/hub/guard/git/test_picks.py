@@ -40,6 +40,12 @@ def test_a_version_that_neither_side_has_is_refused(box, repo, command):
     refused(by_ana(box, command), "text")
 
 
+@pytest.mark.parametrize("strict", [False, True])
+def test_a_pick_from_the_branchs_own_history_cannot_undo_later_work(box, repo, strict):
+    fork(box, "git merge -q --no-edit side; seq 20 >text; git commit -qam later", strict=strict)
+    refused(by_ana(box, "git cherry-pick side"), "text")
+
+
 @pytest.mark.parametrize("command", BRINGERS[:3])
 def test_an_edit_cannot_hide_in_the_resolution_of_another_file(box, repo, command):
     fork(box, CONFLICT)
