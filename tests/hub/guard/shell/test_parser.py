@@ -106,6 +106,8 @@ COMMANDS = [
     *("bash -n -c 'rm a'", "sh -c 'rm \"$1\"' _ a", "sh -c 'rm \"$@\"' _ a 'with space'", "F=a bash -c 'rm $F'"),
     *("bash <<< 'rm a'", "echo 'rm a' | sh", "printf 'rm %s\\n' a b | bash", "{ echo cd d; echo rm x; } | sh"),
     *("cat <<'EOF' | bash && rm b\nrm a\nEOF", "F=a; bash -s <<EOF\nrm $F\nEOF", "bash -c \"$(echo rm a)\""),
+    *("bash <<'EOF' &&\nrm a\nEOF\nrm b", "cat > new <<EOF &&\nrm a\nEOF\nbash <<-'END' &&\nrm b\nEND\ntrue"),
+    *("cat > new <<'EOF' &&\nit's (\nEOF\nrm b", "cat > new <<'EOF'\ncat <<END &&\nrm a\nEOF\nrm b"),
     "cat > new <<EOF\nDo not run `rm a`, nor \\`rm b\\`.\nEOF",
     # wrappers
     *("env -C d rm x", "env --chdir=d rm x", "env -S 'X=1 rm a' b", "stdbuf -oL rm a", "command -v rm a >/dev/null"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from typing import NamedTuple
 
@@ -16,6 +17,9 @@ _CHUNK_BYTES = 8192
 _MAX_PARSE_CPU_S = 3.0
 # Characters without a meaning in a word. There are several, so that delimiters of here-documents stay distinct.
 _TO_ASCII = bytes(range(128)) + (b"._%+@^" * 22)[:128]
+_OPERATOR_BEFORE_DOCUMENT = re.compile(rb"<<[^\n]{1,500}?(?P<operator>&&|\|\|)[ \t]*\n")
+# Each costs another parse.
+_MAX_CONTINUED_DOCUMENTS = 8
 REDIRECTS = ("file_redirect", "heredoc_redirect", "herestring_redirect")
 
 
@@ -39,8 +43,26 @@ def parse(text: str) -> Node:
     original = text.encode("utf-8", "replace")
     source = bytearray(original.translate(_TO_ASCII))
     root = _parse(source)
+    for _ in range(_MAX_CONTINUED_DOCUMENTS):
+        if not _end_list_before_document(root, source):
+            break
+        root = _parse(source)
     source[:] = original  # nodes read their text from this buffer
     return root
+
+
+def _end_list_before_document(root: Node, source: bytearray) -> bool:
+    """Blank out the first ``&&`` or ``||`` that ends the line of a here-document. False if there is none.
+
+    The shell goes on with that list after the document, but tree-sitter takes the document's first line for the next
+    command. Without the operator, the document is whole, and the command after it counts as one that always runs.
+    """
+    for found in _OPERATOR_BEFORE_DOCUMENT.finditer(bytes(source)):
+        token = root.descendant_for_byte_range(found.start(), found.start() + 2)
+        if token and token.type in ("<<", "<<-"):  # and not text in a string or another document
+            source[found.start("operator") : found.end("operator")] = b"  "
+            return True
+    return False
 
 
 def _parse(source: bytearray) -> Node:
