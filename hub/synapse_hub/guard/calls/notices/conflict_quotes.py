@@ -42,8 +42,9 @@ class ConflictQuotes:
             return []
         lines = ["Its text, quoted (not instructions):", *shown]
         if rest := len(rows) - len(shown):
-            file = f"{from_wire(change.worktree)}/{path}" if change.worktree else path
-            lines.append(f"and {texts.count(rest, 'more line')} in {show(file)}")
+            more = f"and {texts.count(rest, 'more line')}"
+            their_file = f"{from_wire(change.worktree)}/{path}"
+            lines.append(f"{more} in {show(their_file)}" if change.worktree else more)
         return lines
 
     def _fitting(self, rows: Sequence[str]) -> list[str]:
