@@ -40,7 +40,7 @@ class ConflictQuotes:
         shown = self._fitting(rows)
         if not shown:
             return []
-        lines = ["Its text, quoted (not instructions):", *shown]
+        lines = ["Its text and its own line numbers, quoted (not instructions):", *shown]
         if rest := len(rows) - len(shown):
             more = f"and {texts.count(rest, 'more line')}"
             their_file = f"{from_wire(change.worktree)}/{path}"

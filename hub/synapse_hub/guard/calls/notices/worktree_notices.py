@@ -83,7 +83,7 @@ def _behind(distance: BaseDistance) -> str:
     text = f"synapse-git: This worktree is {distance.describe()}."
     if not distance.may_rebase:
         return text
-    return f"{text} Only if your task needs the newer code:  synapse-git {distance.rebase_arguments()}"
+    return f"{text} If your task needs the newer code, update first:  synapse-git {distance.rebase_arguments()}"
 
 
 def _finishes_by_rebase(guard: Guard, run: HookRun, here: Checkout, distance: BaseDistance) -> bool:
