@@ -188,6 +188,12 @@ SECTIONS = {
     "internals/performance": {
         "with-language-models-as-the-agents": "internals/performance",
         "other-benchmarks": "internals/performance",
+        "one-checkout-against-plain-worktrees": "internals/performance agents-calls",
+        "forgotten-worktrees": "internals/performance memory-and-forgotten-worktrees",
+        "memory-after-a-large-undo": "internals/performance memory-and-forgotten-worktrees",
+        **dict.fromkeys(
+            ("how-often-undo-works", "simulated-days", "conflicts", "breaks"), "internals/performance other-checks"
+        ),
     },
 }
 """By page, the anchors of its former headings. One that is not listed leads to the topic in `PAGES`."""
