@@ -81,7 +81,7 @@ def test_no_module_of_the_project_is_imported(guarded: Box) -> None:
         shown = guarded.done(PROGRAMS / "synapse-git", "with", "x", "printenv", "PYTHONPATH", env={"PYTHONPATH": path})
         assert shown == f"{path}\n"
     module = (sys.executable, "-m", "synapse_git")
-    assert "Claim files" in guarded.done(*module, "claim", "-h", env={"PYTHONOPTIMIZE": "2"})
+    assert "Reserve files" in guarded.done(*module, "claim", "-h", env={"PYTHONOPTIMIZE": "2"})
 
 
 def test_paths_keep_their_spelling_where_case_is_ignored(guarded: Box) -> None:

@@ -140,6 +140,7 @@ def test_a_commit_that_a_neighbour_has_pushed_is_not_amended(box, agents, branch
     maker, neighbour = agents
     amend = "git commit --amend -qm better"
     box.done("git", "checkout", "-qB", branch)
+    maker.heard_by_next_call()  # of the switch, or its next commit would be refused for that
     assert maker.dry_run(amend).decision == "allow"
     neighbour.run(f"git push -qu origin {branch}")
     for command in (amend, "synapse-git commit --amend --no-edit"):
