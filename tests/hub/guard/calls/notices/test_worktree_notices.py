@@ -50,7 +50,7 @@ def test_no_rebase_is_advised_beside_land_or_for_pushed_commits(box, repo, befor
 
 def test_it_hears_once_of_the_newer_of_the_fetched_and_the_local_base(box, repo):
     agent = started_in_worktree(box, repo, f"{REMOTE}; git commit -q --allow-empty -m local", start="side")
-    assert "1 commit behind main. Only if" in agent.heard()
+    assert "1 commit behind main. If your task needs the newer code" in agent.heard()
     assert agent.run("git fetch -q").told == ""
 
 
