@@ -142,8 +142,11 @@ def _prepare(
 
 
 def _behind_note(root: str) -> str:
-    """Say how far the worktree is behind its base; '' if it is not. Raises: CheckoutError."""
-    distance = base_distance.measure(checkout.at(root))
+    """Say how far the worktree is behind its base; '' if it is not."""
+    try:
+        distance = base_distance.measure(checkout.at(root))
+    except CheckoutError as error:  # the worktree is ready, so the command must not fail now
+        return f"could not tell how far the branch is behind its base: {error}"
     if not distance or not distance.behind:
         return ""
     note = f"the branch is {distance.describe()}"

@@ -108,3 +108,16 @@ def test_it_says_how_far_the_branch_is_behind_and_advises_no_update_of_a_tag(rep
     assert "1 commit behind origin/main" in stale and "land --rebase origin/main" in stale
     pinned = repo.synapse("new", "repro", "--from", "v1").err
     assert "1 commit behind origin/main" in pinned and "--rebase" not in pinned
+
+
+def test_the_worktree_is_made_even_if_its_distance_cannot_be_measured(repo):
+    start = repo.done("git", "rev-parse", "HEAD").strip()
+    for message in ("lost", "newest"):
+        repo.done("git", "commit", "-q", "--allow-empty", "-m", message)
+    lost = repo.done("git", "rev-parse", "HEAD^").strip()
+    repo.done("rm", "-f", f".git/objects/{lost[:2]}/{lost[2:]}")
+
+    made = repo.synapse("new", "old", "--from", start)
+
+    assert made.code == 0 and "could not tell how far" in made.err, made.err
+    assert repo.done("git", "-C", made.out.strip(), "rev-parse", "HEAD").strip() == start
