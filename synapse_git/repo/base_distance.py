@@ -59,6 +59,19 @@ def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDis
     return BaseDistance(base, remote.remote if remote else "", behind, may_rebase)
 
 
+def for_finishing(git_dir: str, distance: BaseDistance) -> BaseDistance:
+    """Choose the fetched base instead of the local one, if HEAD has none of the local one's unpushed commits.
+
+    A push may follow the rebase, and would publish those commits. Raises: CheckoutError.
+    """
+    fetched = measure(git_dir, fetched=True) if distance.behind and not distance.remote else None
+    if fetched is None:
+        return distance
+    unpushed = commit_lists.count(refs.common_dir(git_dir), f"{fetched.base.commit}..{distance.base.commit}")
+    lacks_all = distance.behind - fetched.behind == unpushed
+    return fetched if lacks_all else distance
+
+
 def _is_pinned(known: Bases, line: Mainline, ref: str, tip: str) -> bool:
     """Did the work begin at a tag, or detached at an older commit, as it does to reproduce a bug?"""
     start = known.origins.below_own_commits(ref, tip)

@@ -47,7 +47,8 @@ def tell_of_base(guard: Guard, run: HookRun, here: Checkout) -> None:
             lines.append(_behind(distance))
             keys.append(_SETTLED + here.root)
         if distance and is_first and _finishes_by_rebase(guard, run, here, distance):
-            lines.append(_FINISHING.format(fetch=_fetch(distance), rebase=distance.rebase_arguments()))
+            final = base_distance.for_finishing(here.git_dir, distance)
+            lines.append(_FINISHING.format(fetch=_fetch(final), rebase=final.rebase_arguments()))
     notices.say(agent, "\n".join(lines), keys)
 
 

@@ -85,3 +85,10 @@ def test_a_rejected_push_gets_the_command_of_the_greeting(box, repo):
     sh(box, repo, THEIRS)
     told = agent.run(push, yes=True, check=False).told
     assert "git fetch -q; synapse-git land --rebase origin/main && TESTS" in told
+
+
+@pytest.mark.parametrize(("start", "base"), [("origin/main", "origin/main"), ("main^", "main"), ("main", "main")])
+def test_finishing_brings_no_unpushed_commits_to_a_branch_that_has_none(box, repo, start, base):
+    unpushed = "git commit -q --allow-empty -m one; git commit -q --allow-empty -m two"
+    (text,) = started_in_worktree(box, repo, f"{REMOTE}; {unpushed}", start=start).finishing_advice
+    assert f"{STEPS} {base} && TESTS" in text
