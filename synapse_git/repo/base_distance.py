@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from synapse_git.base import texts
-from synapse_git.repo import bases, commit_lists, ref_lists, reflogs, refs
+from synapse_git.repo import ancestry, bases, commit_lists, ref_lists, reflogs, refs
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
-from synapse_git.repo.mainlines import Mainline
+from synapse_git.repo.mainlines import Mainline, Mainlines
 
 
 class BaseDistance(NamedTuple):
@@ -44,16 +44,17 @@ def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDis
         return None
     ref = LOCAL + branch if branch else reflogs.head_ref(common_dir, git_dir)
     found = known.of(ref, tip)
+    line = _with_tracked_remote(lines, found.line, ref)
     parents = lines.refs.get(LOCAL + parent)
-    base = parents or lines.target(found.line, by_pr=fetched)
+    base = parents or lines.target(line, by_pr=fetched)
     # Of two equal ones, the next fetch moves only the remote's.
-    if not parents and (base.name == ref or base.commit == found.line.published.commit):
-        base = found.line.published
+    if not parents and (base.name == ref or base.commit == line.published.commit):
+        base = line.published
     if base.name == ref:
         return None
     behind = commit_lists.count(common_dir, f"{tip}..{base.commit}")
     is_certain = not lines.of_ref(ref) if parents else found.is_clear
-    is_pinned = behind > 0 and _is_pinned(known, found.line, ref, tip)
+    is_pinned = behind > 0 and _is_pinned(known, line, ref, tip)
     may_rebase = is_certain and not is_pinned and not _is_pushed(known, base, branch, tip)
     remote = lines.remote_branch(base.name)
     return BaseDistance(base, remote.remote if remote else "", behind, may_rebase)
@@ -70,6 +71,15 @@ def for_finishing(git_dir: str, distance: BaseDistance) -> BaseDistance:
     unpushed = commit_lists.count(refs.common_dir(git_dir), f"{fetched.base.commit}..{distance.base.commit}")
     lacks_all = distance.behind - fetched.behind == unpushed
     return fetched if lacks_all else distance
+
+
+def _with_tracked_remote(lines: Mainlines, line: Mainline, ref: str) -> Mainline:
+    """In a fork, a branch may track ``upstream/main`` while main tracks an older ``origin/main``."""
+    tracked = lines.refs.get(lines.refs[ref].upstream) if ref in lines.refs else None
+    if not tracked or not line.remote or tracked in line.refs or lines.of_ref(tracked.name) != line:
+        return line
+    is_up_to_date = ancestry.contains(lines.common_dir, tracked.commit, line.remote.commit)
+    return line._replace(remote=tracked) if is_up_to_date else line
 
 
 def _is_pinned(known: Bases, line: Mainline, ref: str, tip: str) -> bool:

@@ -92,3 +92,11 @@ def test_finishing_brings_no_unpushed_commits_to_a_branch_that_has_none(box, rep
     unpushed = "git commit -q --allow-empty -m one; git commit -q --allow-empty -m two"
     (text,) = started_in_worktree(box, repo, f"{REMOTE}; {unpushed}", start=start).finishing_advice
     assert f"{STEPS} {base} && TESTS" in text
+
+
+def test_in_a_fork_the_base_is_on_the_remote_that_the_branch_tracks(box, repo):
+    fork = f"{REMOTE}; {THEIRS}; git remote add upstream $PWD/.git/up; git fetch -q upstream"
+    agent = started_in_worktree(box, repo, fork, start="upstream/main")
+    assert f"git fetch -q upstream; {STEPS} upstream/main && TESTS" in agent.finishing_advice[0]
+    sh(box, repo, THEIRS)
+    assert "1 commit behind upstream/main" in agent.run("git fetch -q").told
