@@ -48,7 +48,7 @@ def tell_of_base(guard: Guard, run: HookRun, here: Checkout) -> None:
             keys.append(_SETTLED + here.root)
         if distance and is_first and _finishes_by_rebase(guard, run, here, distance):
             final = base_distance.for_finishing(here.git_dir, distance)
-            lines.append(_FINISHING.format(fetch=_fetch(final), rebase=final.rebase_arguments()))
+            lines.append(_FINISHING.format(fetch=_fetch(here, final), rebase=final.rebase_arguments()))
     notices.say(agent, "\n".join(lines), keys)
 
 
@@ -70,7 +70,7 @@ def after_rejection(guard: Guard, run: HookRun, here: Checkout) -> str:
     if not distance or not distance.remote or not _finishes_by_rebase(guard, run, here, distance):
         return ""
     base = texts.said(distance.base.short)
-    return _AFTER_REJECTION.format(base=base, fetch=_fetch(distance), rebase=distance.rebase_arguments())
+    return _AFTER_REJECTION.format(base=base, fetch=_fetch(here, distance), rebase=distance.rebase_arguments())
 
 
 def _parents_branch(guard: Guard, run: HookRun, here: Checkout) -> str:
@@ -95,8 +95,10 @@ def _finishes_by_rebase(guard: Guard, run: HookRun, here: Checkout, distance: Ba
     return distance.may_rebase and not _landing_advice(here)
 
 
-def _fetch(distance: BaseDistance) -> str:
-    if distance.remote == "origin":
+def _fetch(here: Checkout, distance: BaseDistance) -> str:
+    """A bare ``git fetch`` uses the remote that the branch tracks, which is ``.`` for a local upstream."""
+    default = mainlines.read(here.common_dir).setting(refs.branch(here.git_dir), "remote") or "origin"
+    if distance.remote == default == "origin":
         return "git fetch -q; "
     return f"git fetch -q {texts.shell(distance.remote)}; " if distance.remote else ""
 

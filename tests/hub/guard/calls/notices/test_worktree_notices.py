@@ -22,6 +22,7 @@ def started_in_worktree(box, repo, before, options="-b task", start=""):
     [
         (REMOTE, f"git fetch -q; {STEPS} origin/main && TESTS"),
         (f"{REMOTE}; git remote rename origin up", f"git fetch -q up; {STEPS} up/main && TESTS"),
+        (f"{REMOTE}; git config branch.autoSetupMerge always", f"git fetch -q origin; {STEPS} origin/main && TESTS"),
         ("true", f"{STEPS} main && TESTS"),
     ],
 )
