@@ -14,7 +14,8 @@ from synapse_git.repo.mainlines import Mainline, Mainlines
 class BaseDistance(NamedTuple):
     """``remote``: the one from which ``base`` is fetched, '' for a local base. ``behind``: in commits.
 
-    ``may_rebase``: the base is certain, no commit of the branch is pushed, and no old version was chosen on purpose.
+    ``may_rebase``: the base is certain, no commit of the branch is pushed or on another branch, and no old version
+    was chosen on purpose.
     """
 
     base: Ref
@@ -55,7 +56,8 @@ def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDis
     behind = commit_lists.count(common_dir, f"{tip}..{base.commit}")
     is_certain = not lines.of_ref(ref) if parents else found.is_clear
     is_pinned = behind > 0 and _is_pinned(known, line, ref, tip)
-    may_rebase = is_certain and not is_pinned and not _is_pushed(known, base, branch, tip)
+    is_shared = _is_pushed(known, base, branch, tip) or _is_stacked(lines, line, base, branch, tip)
+    may_rebase = is_certain and not is_pinned and not is_shared
     remote = lines.remote_branch(base.name)
     return BaseDistance(base, remote.remote if remote else "", behind, may_rebase)
 
@@ -99,3 +101,11 @@ def _is_pushed(known: Bases, base: Ref, branch: str, tip: str) -> bool:
         return True
     own = f"{base.commit}..{tip}"
     return commit_lists.count(lines.common_dir, own) > commit_lists.count(lines.common_dir, own, "--not", "--remotes")
+
+
+def _is_stacked(lines: Mainlines, line: Mainline, base: Ref, branch: str, tip: str) -> bool:
+    """Would a rebase on ``base`` copy commits of another local branch, such as the feature from which this began?"""
+    own = f"{base.commit}..{tip}"
+    ignored = [branch, line.local.short if line.local else ""]
+    others = ["--not", *(f"--exclude={name}" for name in ignored if name), "--branches"]
+    return commit_lists.count(lines.common_dir, own) > commit_lists.count(lines.common_dir, own, *others)

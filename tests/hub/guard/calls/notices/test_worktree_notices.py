@@ -101,3 +101,8 @@ def test_in_a_fork_the_base_is_on_the_remote_that_the_branch_tracks(box, repo):
     assert f"git fetch -q upstream; {STEPS} upstream/main && TESTS" in agent.finishing_advice[0]
     sh(box, repo, THEIRS)
     assert "1 commit behind upstream/main" in agent.run("git fetch -q").told
+
+
+def test_no_rebase_on_main_is_advised_for_a_branch_from_an_unpushed_feature(box, repo):
+    agent = started_in_worktree(box, repo, f"{REMOTE}; git switch -qc feature; git commit -q --allow-empty -m lower")
+    assert not agent.finishing_advice
