@@ -275,3 +275,12 @@ def test_an_agent_repeats_its_whole_line_and_is_neither_asked_nor_warned(project
     assert "landed" not in neighbour.heard_by_next_call()
     neighbour.exit()
     agent.exit()
+
+
+def test_the_advice_goes_on_when_the_resolution_leaves_nothing_to_commit(project, cart):
+    conflict(project, cart)
+    stopped = project.land("--rebase", "origin/main", cwd=cart)
+    assert "needs no `git commit`" in stopped.text
+    (printed,) = [line for line in stopped.text.splitlines() if "git add" in line]
+    project.sh(f"git checkout --ours n; {printed}", cart)
+    assert project.status(cart) == "## cart...origin/main"

@@ -161,7 +161,7 @@ def _at_conflict(invocation: Invocation, pull: Pull, detail: str, paths: Sequenc
     lines = conflict_lines.of_files(invocation.checkout, {path: states.get(path, "") for path in paths})
     fix = (
         f"The side of HEAD has {repo_paths.show(pull.name)}, and the other side is your commit. "
-        "Resolve the files, stage them, and repeat the command, which goes on:\n"
+        "Resolve the files. Then go on with this, which needs no `git commit` before it:\n"
         f"    {_going_on(invocation, pull)}\n"
         f"  {_giving_up(invocation)}"
     )
