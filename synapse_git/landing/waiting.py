@@ -25,7 +25,7 @@ def reported(common_dir: str, message: Callable[[str], None]) -> Iterator[Callab
             update()
 
     def begin(line: str) -> None:
-        message("another landing is under way. This one starts automatically afterwards, so leave it running")
+        message("another `land` command is running. This one starts automatically afterwards, so leave it running")
         message(line)
         update()
 

@@ -61,7 +61,7 @@ def test_a_second_landing_waits_and_takes_the_branch_of_its_worktree(project, on
         second = start(project, one, *options)
         first_line = second.stderr.readline()
     _, errors = second.communicate(timeout=120)
-    assert "another landing is under way" in first_line
+    assert "another `land` command is running" in first_line
     assert second.returncode == 0, errors
     assert project.files() == {"one.txt", "moved.txt"}
     assert (project.status(one), project.at("one")) == ("## one", project.at("main"))
