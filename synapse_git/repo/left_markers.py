@@ -117,7 +117,18 @@ def _first_new_marker(contents: list[bytes], size: int) -> int:
     surplus = staged - rightful
     # If the file rightly has the same line elsewhere, its number could point to the wrong place.
     wanted = (surplus.keys() - rightful.keys()) or surplus.keys()
-    return next((number for number, line in enumerate(versions[0], 1) if line in wanted), 0)
+    lines = versions[0]
+    for index, line in enumerate(lines):
+        if line in wanted and not _belongs_to_heading(lines, index):
+            return index + 1
+    return 0
+
+
+def _belongs_to_heading(lines: list[bytes], index: int) -> bool:
+    """Is this a row of "=" above or below a heading of the same length, such as "Changes"?"""
+    row = lines[index]
+    neighbours = lines[max(index - 1, 0) : index] + lines[index + 1 : index + 2]
+    return row.startswith(b"=") and any(len(line) == len(row) and line[:1].isalpha() for line in neighbours)
 
 
 def _is_earlier_conflict(root: str, path: str, ours: str, committed: str) -> bool:

@@ -66,6 +66,17 @@ def test_lines_that_a_side_had_are_no_markers(tmp_path, top):
     assert found(tmp_path, f"git merge side; {RESOLVE}", top) == []
 
 
+@pytest.mark.parametrize("heading", [r"License\n=======\n", r"=======\nLicense\n=======\n"])
+@pytest.mark.parametrize("resolve", [RESOLVE, "git checkout --ours .; git commit -qam ours"])
+def test_a_new_heading_is_no_marker(tmp_path, resolve, heading):
+    assert found(tmp_path, f"git merge side; {resolve}; printf '\\n{heading}' >>'a b'; git add .") == []
+
+
+def test_a_left_separator_is_named_rather_than_a_heading(tmp_path):
+    script = "git merge side; grep -v '^[<>]' 'a b' >c; mv c 'a b'; git add ."
+    assert found(tmp_path, script, r"Changes\n=======\n") == [("a b", 4)]
+
+
 @pytest.mark.parametrize(
     "script",
     [
