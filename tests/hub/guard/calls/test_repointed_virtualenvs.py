@@ -61,6 +61,18 @@ def test_an_agents_removal_is_refused_once(box, repo, worktree, tool):
     assert agent.begin(tool, given).ok
 
 
+@pytest.mark.parametrize("is_repaired", [False, True])
+def test_after_a_refused_removal_the_person_hears_only_of_what_is_still_wrong(box, repo, worktree, is_repaired):
+    agent, removal = agent_in(box, repo), f"git worktree remove {worktree}"
+    install(box, repo, worktree)
+    assert agent.begin_command(removal).refusal
+    if is_repaired:
+        install(box, repo, repo)
+    assert agent.begin_command(removal).ok
+    agent.shell(removal)
+    assert (REPORT in agent.event("Stop").shown) != is_repaired
+
+
 @pytest.mark.parametrize("command", [("tidy",), ("land", "--remove", "done")])
 def test_our_commands_keep_the_worktree_until_it_is_repaired(box, repo, command):
     worktree = add_worktree(box, repo, "done")

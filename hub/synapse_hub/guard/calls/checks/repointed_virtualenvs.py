@@ -37,8 +37,10 @@ def check_removal(notices: Notices, run: HookRun, steps: Sequence[Step]) -> None
     if not folders or not run.home:
         return
     for found in leads_back.repointed(run.home.common_dir):
-        is_removed = any(repo_paths.covers(folder, found.worktree) for folder in folders)
-        if is_removed and notices.first(run.agent, f"removal of {found.worktree} under {found.virtualenv}"):
-            tell_person(notices, run.agent, run.home)
+        if not any(repo_paths.covers(folder, found.worktree) for folder in folders):
+            continue
+        if notices.first(run.agent, f"removal of {found.worktree} under {found.virtualenv}"):
             ways = (found.repair, "Then repeat the call. It is refused only this once.")
             raise Denied(Explanation(f"{found.problem}, and would stop working without it.", ways))
+        # The agent has not repaired it, and the turn's end cannot find it once the worktree is gone.
+        tell_person(notices, run.agent, run.home)
