@@ -192,6 +192,13 @@ def test_check_records_nothing(held: Box) -> None:
     assert held.synapse("hub", "status", "--json").json()["seq"] == before
 
 
+@pytest.mark.parametrize("paths", [(".",), ("docs", ".")])
+def test_check_of_the_whole_checkout_finds_a_claim_inside(held: Box, paths: tuple[str, ...]) -> None:
+    checked = held.synapse("check", *paths, agent="ben")
+    assert checked.code == 1 and "held by ana" in checked.out
+    assert held.synapse("check", *paths, agent="ana").code == 0
+
+
 def test_check_waits_until_a_path_is_free_and_claims_nothing(held: Box) -> None:
     """So nothing is left behind by an agent that has given up meanwhile; its edit claims by itself."""
     with subprocess.Popen(
