@@ -50,6 +50,8 @@ def mention_unjoined_team(context: Context) -> None:
 def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str]:
     """Name the claims that block the same commits. A shared claim is granted beside a plain one."""
     for other in path_display.spelling().problem({"conflicts": granted.get("besides", ())})["conflicts"]:
+        if not other["worktree"] and claiming.is_inside(other, context.hub):
+            continue  # the run around this command lets it commit
         place = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
         is_typed_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.TYPED
         if is_typed_in_checkout and context.checkout.project() is None:

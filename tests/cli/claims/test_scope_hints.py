@@ -16,6 +16,13 @@ def test_check_and_claim_name_the_holder_in_another_worktree(box, repo):
         assert "--shared" in ended.err
 
 
+def test_a_claim_inside_a_shared_run_is_not_warned_of_that_run(box, repo):
+    inner = ("synapse-git", "claim", "src", "--agent", "ben")
+    ended = box.synapse("run", "--shared", "src", "--", *inner)
+    assert "claimed src" in ended.out
+    assert "is held by" not in ended.err
+
+
 @pytest.mark.parametrize("text", ['[namespaces."acme/api"]\nowner = "desk"', 'namespaces = ["acme/api"]'])
 def test_a_namespaces_key_in_the_tracked_file_leads_to_team_init(box, repo, text):
     box.write(".synapse.toml", text)
