@@ -14,6 +14,7 @@ import tomllib
 from contextlib import suppress
 from functools import cache
 from typing import Any, Literal
+from urllib.parse import urlsplit
 
 import msgspec
 
@@ -201,7 +202,7 @@ def _check_types(table: object, kind: type[msgspec.Struct], where: str) -> None:
 
 
 def peer_faults(file: HubFile) -> list[str]:
-    """Describe each peer's key or certificate that is malformed, with the fix.
+    """Describe each peer's key, certificate or address that is malformed, with the fix.
 
     They do not make the file invalid: the hub has always worked with its other peers.
     """
@@ -211,11 +212,21 @@ def peer_faults(file: HubFile) -> list[str]:
         if peer.url and not _is_certificate(peer.certificate):
             malformed.append("certificate")
         faults += [
-            f"the {entry} in {_heading('peers', name)} of {NAME} is malformed, so {name} and this hub cannot work "
-            f"together. Copy it from what `synapse-git hub status` prints on {name}"
+            f"the {entry} in {_heading('peers', name)} of {NAME} is malformed. "
+            f"Copy it from what `synapse-git hub status` prints on {name}"
             for entry in malformed
         ]
+        if peer.url and not all(map(_is_url, peer.urls)):
+            faults.append(f"an address in {_heading('peers', name)} of {NAME} is malformed. Use https://HOST:PORT")
     return faults
+
+
+def _is_url(text: str) -> bool:
+    try:
+        parts = urlsplit(text)
+        return bool(parts.hostname) and parts.port != 0
+    except ValueError:  # such as a port that is no number
+        return False
 
 
 def _is_key(text: str) -> bool:

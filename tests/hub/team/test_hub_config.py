@@ -60,6 +60,12 @@ def test_a_malformed_key_or_certificate_is_a_fault_but_the_file_stays_valid():
     assert key.startswith('the key in [peers."b"]') and certificate.startswith('the certificate in [peers."b"]')
 
 
+@pytest.mark.parametrize("url", ["https://127.0.0.1:PORT", "https://:8731"])
+def test_a_malformed_address_is_a_fault(url):
+    file = hub_config.parse(TEAM + f'[peers.b]\nkey = "AAAA"\nurl = "{url}"\ncertificate = "AAAA"')
+    assert hub_config.peer_faults(file)[-1].startswith('an address in [peers."b"]')
+
+
 def test_a_file_of_a_newer_format_is_refused_and_left_alone(box):
     """Even by `team leave`, which otherwise replaces a file that cannot be read."""
     box.done("synapse-git", "team", "init", "acme/api", "--listen", "127.0.0.1:0")

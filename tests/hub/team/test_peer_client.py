@@ -109,6 +109,14 @@ def test_a_question_that_is_given_up_does_not_arrive_later(known: Identity) -> N
     assert server.ends == ["reset"]
 
 
+def test_a_malformed_address_makes_the_peer_unreachable(known: Identity) -> None:
+    peer = Peer(known.public, "https://127.0.0.1:PORT", base64.b64encode(known.certificate).decode())
+    client = PeerClient(Signer("b", known.key), "a", peer, RollbackCheck(cast("Any", None), lambda: False))
+    with pytest.raises(Unreachable, match="not a valid address") as error:
+        uvloop.run(get(client))
+    assert not error.value.sent
+
+
 def test_nothing_is_sent_to_who_is_not_there_or_another(known: Identity, tmp_path: Path) -> None:
     """Nobody listens; somebody listens under another certificate."""
     (tmp_path / "other").mkdir()
