@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, cast
 
+import httpx
 import pytest
 import uvloop
 
@@ -107,6 +108,13 @@ def test_a_question_that_is_given_up_does_not_arrive_later(known: Identity) -> N
 
     asked(known, server, play)
     assert server.ends == ["reset"]
+
+
+def test_a_slash_after_the_address_does_not_change_the_signed_target(known: Identity) -> None:
+    transport = httpx.MockTransport(lambda request: httpx.Response(200, json={"path": request.url.path}))
+    peer, rollback = Peer(known.public, "https://127.0.0.1:8731/"), RollbackCheck(cast("Any", None), lambda: False)
+    client = PeerClient(Signer("b", known.key), "a", peer, rollback, transport=transport)
+    assert uvloop.run(get(client)) == {"path": "/"}
 
 
 def test_a_malformed_address_makes_the_peer_unreachable(known: Identity) -> None:
