@@ -141,6 +141,14 @@ def test_only_a_push_to_the_same_branch_after_the_update_waits(project):
         os.kill(int(call.read("pid")), signal.SIGKILL)
 
 
+@pytest.mark.parametrize("base", ["origin", "origin/HEAD", "@{u}", "remotes/origin/main"])
+def test_a_call_waits_however_it_spells_its_base(project, base):
+    first = Call(writer(project, in_worktree=True), IN_WORKTREE).until_testing()
+    line = IN_WORKTREE.replace("land origin/main", f"land --rebase {base}")
+    second = Call(writer(project, in_worktree=True), line).until_behind(first)
+    assert (first.finish(), second.finish(), pushed(project)) == (0, 0, 2)
+
+
 def test_people_plain_commits_and_plain_tests_never_wait(project):
     Call(writer(project), TEST_AND_COMMIT).until_testing()
     agent = writer(project)

@@ -8,7 +8,7 @@ from itertools import dropwhile
 from typing import NamedTuple
 
 from synapse_git.agents.running_calls import RunningCall
-from synapse_git.repo import checkout, refs, remotes
+from synapse_git.repo import checkout, ref_lists, refs, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 from synapse_hub.guard.rules.branches.push_refspecs import HEADS, PushSettings
@@ -42,7 +42,7 @@ def find(call: RunningCall, here: Checkout, base: str) -> PublishTarget | None:
         return None
     root, common_dir = os.path.realpath(here.root), os.path.realpath(here.common_dir)
     after_update = dropwhile(lambda command: not _is_land(command), commands)
-    base_ref = _tracking_ref(base, here)
+    base_ref = _tracking_ref(base, here) if base else ""
     if any(branch.ref == base_ref for branch in _pushed(after_update, here)):
         return PublishTarget(root, common_dir, base_ref)
     after_tests = list(dropwhile(lambda command: "alone" not in command.launchers, commands))
@@ -53,11 +53,8 @@ def find(call: RunningCall, here: Checkout, base: str) -> PublishTarget | None:
 
 
 def _tracking_ref(base: str, here: Checkout) -> str:
-    """Spell ``base`` as a remote-tracking ref, which need not exist."""
-    if base.lower() in ("@{u}", "@{upstream}"):
-        upstream = remotes.upstream(here.root, refs.branch(here.git_dir))
-        return upstream.ref if upstream else ""
-    return "refs/remotes/" + base.removeprefix("refs/").removeprefix("remotes/")
+    """Find the ref that ``base`` names, as Git does for ``origin/HEAD`` or ``@{u}``. It need not exist yet."""
+    return ref_lists.full_name(here.root, base) or f"refs/remotes/{base}"
 
 
 def _is_land(command: Command) -> bool:
