@@ -123,6 +123,17 @@ def test_a_conflict_is_not_told_again_when_its_branch_has_become_main(box, agent
     assert "main when they are merged:\n  far" in told and "near, line" not in told
 
 
+def test_another_conflict_with_main_in_the_same_file_is_told(box, agents):
+    ana, ben = agents
+    ana.edit("near", "line 10\n", "ana\n")
+    ben.edit("near", "line 25\n", "ben too\n")
+    assert "10|ana" in ben.edit("near", "line 10\n", "ben\n").told
+    ana.edit("near", "line 25\n", "main\n")
+    ana.run("git commit -qam ana")
+    box.done("git", "merge", "-q", "ana")
+    assert "25|main" in ben.heard_by_next_call()
+
+
 def test_a_pushed_branch_brings_no_warning_for_its_changelog_entry(box, agents):
     ana, ben = agents
     box.done("sh", "-ec", "git clone -q --bare . ../remote; git remote add origin ../remote; git fetch -q")
