@@ -30,6 +30,8 @@ from synapse_hub.guard.shell.model.effects import ForcePushes
 from synapse_hub.guard.transport.hook_call import HookCall
 
 _UPLOADS_LFS_SINCE = "0.5.0"
+# Among an agent's notice keys, from Git's hook until the end of the call.
+PUSH_HAS_RUN = "push has run"
 
 
 class PushCheck:
@@ -83,6 +85,7 @@ class PushCheck:
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
         if not self._guard.has_tool_hooks(author):
             return
+        self._guard.sessions.notices.remember(author.name, [PUSH_HAS_RUN])
         scene = self._guard.scene(author, here)
         for _, new, ref, _ in (line.rsplit(" ", 3) for line in call.lines.splitlines()):
             if ref.startswith("refs/heads/"):

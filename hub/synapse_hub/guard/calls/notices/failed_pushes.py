@@ -15,6 +15,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.notices import worktree_notices
+from synapse_hub.guard.git.push_check import PUSH_HAS_RUN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import phrases
 
@@ -23,6 +24,8 @@ def explain(guard: Guard, run: HookRun, intent: Intent) -> None:
     """Leave a notice once for each commit that a call has tried to push in vain."""
     directories = {step.directory for step in intent.steps if step.name == "git push" and step.directory}
     has_landed = any(step.name == "synapse-git land" for step in intent.steps)
+    has_run = guard.sessions.notices.has_told(run.agent, PUSH_HAS_RUN)
+    guard.sessions.notices.forget_key(run.agent, PUSH_HAS_RUN)
     for directory in () if intent.background else directories:
         with suppress(CheckoutError):  # it only serves advice
             here = run.checkouts.around(directory)
@@ -31,6 +34,8 @@ def explain(guard: Guard, run: HookRun, intent: Intent) -> None:
             has_checks = project_hooks.has_push_checks(here)
             # A call that has run `land` needs no advice to run it.
             may_lag = here.git_dir != here.common_dir and not has_landed and not operations.is_applying(here.git_dir)
+            # If the tests before it have failed, no push was rejected. Only our hook can tell.
+            may_lag = may_lag and (has_run or not here.guarded("pre-push"))
             if not (has_checks or may_lag) or not _is_unpushed(here):
                 continue
             drafts = _describe_drafts(guard.scene(run.author, here), here) if has_checks else ""
