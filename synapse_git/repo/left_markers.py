@@ -127,8 +127,10 @@ def _first_new_marker(contents: list[bytes], size: int) -> int:
 def _belongs_to_heading(lines: list[bytes], index: int) -> bool:
     """Is this a row of "=" above or below a heading of the same length, such as "Changes"?"""
     row = lines[index]
+    if not row.startswith(b"="):
+        return False
     neighbours = lines[max(index - 1, 0) : index] + lines[index + 1 : index + 2]
-    return row.startswith(b"=") and any(len(line) == len(row) and line[:1].isalpha() for line in neighbours)
+    return any(len(line) == len(row) and line[:1].isalpha() for line in neighbours)
 
 
 def _is_earlier_conflict(root: str, path: str, ours: str, committed: str) -> bool:

@@ -198,7 +198,7 @@ def test_a_lone_marker_stops_it_until_the_printed_override_is_given(project, car
     conflict(project, cart)
     agent = working(project, cart)
     agent.run(REBASE, check=False)
-    agent.write("n", "Heading\n=======\n")
+    agent.write("n", "Title\n=======\n")
     refusal = agent.run(f"git add -u && {REBASE}", check=False).result.text
     assert "markers are left in n:2" in refusal
     agent.run(refusal.partition("Then: ")[2].splitlines()[0])
