@@ -6,6 +6,7 @@ from threading import Timer
 import pytest
 
 from tests.hub.guard.calls.two_worktrees import add_worktree, agent_in, running
+from tests.support.waiting import until
 
 AROUND = "git stash -q && {} && git stash pop -q"
 BUSY = "is using the stash"
@@ -143,3 +144,25 @@ def test_a_refused_call_keeps_nobody_waiting(agents):
     two.run("git stash -q")
     assert one.begin_command("git stash pop").refusal
     two.run("git stash pop -q")
+
+
+@pytest.mark.parametrize("path", ["src/b.py", "src/a.py"])
+def test_a_pop_that_takes_the_persons_entry_is_reported_to_both(box, repo, agents, path):
+    one, _ = agents
+    box.write(path, "by the person\n", cwd=repo)
+    until(lambda: path in box.synapse("diff", "you", cwd=repo).out)
+    with running(one, AROUND):
+        box.done("git", "stash", "-q", cwd=repo)
+        until(lambda: path not in box.synapse("diff", "you", cwd=repo).out)
+    assert (one.cwd / path).read_text() == "by the person\n"
+    assert f"The edits in {path} are theirs" in one.heard()
+    assert "the agent's own are still in stash@{0}" in one.event("Stop").shown
+
+
+@pytest.mark.parametrize(
+    "between",
+    ["true", "false", "echo other >src/a.py && git commit -qam other", "git stash pop -q && git stash -q && false"],
+)
+def test_a_pop_that_takes_no_other_entry_is_not_reported(agents, between):
+    one, _ = agents
+    assert "their entry" not in one.run(AROUND.format(between), check=False).told

@@ -1,0 +1,69 @@
+"""Report that an agent's ``git stash && TESTS && git stash pop`` has taken somebody else's entry.
+
+Other agents' stashes wait for that pop. Nothing can hold back the person's, so this is found only afterwards.
+It is missed if the pop follows that stash so quickly that the watcher has not recorded it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+
+from synapse_git.agents.agent_names import session_of
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage.store import Store, Stored
+from synapse_git.repo import refs
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.wording import phrases
+from synapse_hub.guard.shell.model.effects import TakesStash
+from synapse_hub.watch.repository_history import RepositoryHistory
+
+_POP_OF_TOP = TakesStash("stash@{0}", "pop")
+
+
+def report(guard: Guard, agent: str, intent: Intent, began: float) -> None:
+    """Tell the agent and the person where each one's work is now. ``began``: the call's start, in Unix seconds."""
+    if not any(_POP_OF_TOP in step.effects for step in intent.steps):
+        return
+    for history in guard.work.histories.running():
+        with suppress(CheckoutError):  # the next call there reports a broken history
+            _report_in(guard, history, agent, began)
+
+
+def _report_in(guard: Guard, history: RepositoryHistory, agent: str, began: float) -> None:
+    store, listed = history.store, refs.stash(history.common_dir)
+    changes = store.entries_naming(agent, began, time.time())
+    left = [change for change in changes if change.entry.stash in listed]
+    if not left:
+        return
+    own = left[-1]
+    popped = [change for change in changes if change.entry.moved == "pop" and change.id > own.id]
+    foreign = {change.path for change in popped if _has_other_writers(store, change, left)}
+    if not foreign:
+        return
+    files = phrases.paths(sorted(foreign))
+    position = f"stash@{{{listed.index(own.entry.stash)}}}"
+    root = repo_paths.show(store.root_of(own.worktree))
+    notices = guard.sessions.notices
+    notices.add(
+        agent,
+        "synapse-git: Somebody else stashed during this call, and your `git stash pop` has taken their entry. "
+        f"The edits in {files} are theirs: do not commit or discard them, and tell the user. "
+        f"Your own changes are still in {position}.",
+    )
+    notices.add_for_person(
+        session_of(agent),
+        f"The `git stash pop` of {texts.said(agent)} has taken an entry that it had not made. The edits in {files} "
+        f"are now in {root}, and the agent's own are still in {position}.",
+    )
+
+
+def _has_other_writers(store: Store, popped: Stored, left: Sequence[Stored]) -> bool:
+    """Do the popped lines lack all writers of the stashed ones? Git also keeps an entry whose pop conflicts."""
+    state = store.file(popped.worktree, popped.path)
+    owners = [owner for owner in state.ownership.owners if not owner.is_doubtful] if state else []
+    stashed = [owner for change in left for owner in change.entry.owners]
+    return bool(owners) and not any(owner.has_same_actor(other) for owner in owners for other in stashed)
