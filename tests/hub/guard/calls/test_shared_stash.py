@@ -166,3 +166,13 @@ def test_a_pop_that_takes_the_persons_entry_is_reported_to_both(box, repo, agent
 def test_a_pop_that_takes_no_other_entry_is_not_reported(agents, between):
     one, _ = agents
     assert "their entry" not in one.run(AROUND.format(between), check=False).told
+
+
+@pytest.mark.parametrize("first", ["src/a.py", "src/b.py"])
+def test_a_pop_of_the_calls_second_entry_is_not_reported(box, repo, first):
+    agent = agent_in(box, repo)
+    agent.write("src/a.py", "by the agent\n")
+    box.write("src/b.py", "by the person\n", cwd=repo)
+    until(lambda: "src/b.py" in box.synapse("diff", "you", cwd=repo).out)
+    line = f"git stash push -q {first} && sleep 1 && {AROUND.format('sleep 1')}"
+    assert "their entry" not in agent.run(line, yes=True).told

@@ -18,7 +18,7 @@ from synapse_git.repo import refs
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import phrases
-from synapse_hub.guard.shell.model.effects import TakesStash
+from synapse_hub.guard.shell.model.effects import Discards, TakesStash
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 _POP_OF_TOP = TakesStash("stash@{0}", "pop")
@@ -26,11 +26,19 @@ _POP_OF_TOP = TakesStash("stash@{0}", "pop")
 
 def report(guard: Guard, agent: str, intent: Intent, began: float) -> None:
     """Tell the agent and the person where each one's work is now. ``began``: the call's start, in Unix seconds."""
-    if not any(_POP_OF_TOP in step.effects for step in intent.steps):
+    if not _pops_its_only_entry(intent):
         return
     for history in guard.work.histories.running():
         with suppress(CheckoutError):  # the next call there reports a broken history
             _report_in(guard, history, agent, began)
+
+
+def _pops_its_only_entry(intent: Intent) -> bool:
+    """A call that stashes twice, or takes a second entry, may leave its own behind on purpose."""
+    effects = [effect for step in intent.steps for effect in step.effects]
+    pushes = [effect for effect in effects if isinstance(effect, Discards) and effect.source == "stash"]
+    takes = [effect for effect in effects if isinstance(effect, TakesStash)]
+    return len(pushes) == 1 and takes == [_POP_OF_TOP]
 
 
 def _report_in(guard: Guard, history: RepositoryHistory, agent: str, began: float) -> None:
