@@ -105,7 +105,6 @@ def _is_pushed(known: Bases, base: Ref, branch: str, tip: str) -> bool:
 
 def _is_stacked(lines: Mainlines, line: Mainline, base: Ref, branch: str, tip: str) -> bool:
     """Would a rebase on ``base`` copy commits of another local branch, such as the feature from which this began?"""
-    own = f"{base.commit}..{tip}"
-    ignored = [branch, line.local.short if line.local else ""]
-    others = ["--not", *(f"--exclude={name}" for name in ignored if name), "--branches"]
-    return commit_lists.count(lines.common_dir, own) > commit_lists.count(lines.common_dir, own, *others)
+    own = [tip, "--not", base.commit, *(ref.commit for ref in line.refs)]
+    other_branches = [f"--exclude={branch}", "--branches"]
+    return commit_lists.count(lines.common_dir, *own) > commit_lists.count(lines.common_dir, *own, *other_branches)

@@ -106,3 +106,8 @@ def test_in_a_fork_the_base_is_on_the_remote_that_the_branch_tracks(box, repo):
 def test_no_rebase_on_main_is_advised_for_a_branch_from_an_unpushed_feature(box, repo):
     agent = started_in_worktree(box, repo, f"{REMOTE}; git switch -qc feature; git commit -q --allow-empty -m lower")
     assert not agent.finishing_advice
+
+
+def test_a_sibling_that_also_began_at_an_unpushed_main_does_not_prevent_the_advice(box, repo):
+    diverged = f"{REMOTE}; {THEIRS}; git fetch -q; git commit -q --allow-empty -m mine; git branch sibling"
+    assert started_in_worktree(box, repo, diverged).finishing_advice
