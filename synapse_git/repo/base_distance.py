@@ -76,7 +76,10 @@ def for_finishing(git_dir: str, distance: BaseDistance) -> BaseDistance:
 
 
 def _with_tracked_remote(lines: Mainlines, line: Mainline, ref: str) -> Mainline:
-    """In a fork, a branch may track ``upstream/main`` while main tracks an older ``origin/main``."""
+    """Use the remote branch that ``ref`` tracks, if that is a newer copy of the same mainline.
+
+    In a fork, a branch may track ``upstream/main`` while main tracks an older ``origin/main``.
+    """
     tracked = lines.refs.get(lines.refs[ref].upstream) if ref in lines.refs else None
     if not tracked or not line.remote or tracked in line.refs or lines.of_ref(tracked.name) != line:
         return line

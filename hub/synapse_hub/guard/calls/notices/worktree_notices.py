@@ -96,7 +96,8 @@ def _finishes_by_rebase(guard: Guard, run: HookRun, here: Checkout, distance: Ba
 
 
 def _fetch(here: Checkout, distance: BaseDistance) -> str:
-    """A bare ``git fetch`` uses the remote that the branch tracks, which is ``.`` for a local upstream."""
+    """Spell the command that fetches the base; '' for a local base."""
+    # A bare `git fetch` uses the remote that the branch tracks, which is "." for a local upstream.
     default = mainlines.read(here.common_dir).setting(refs.branch(here.git_dir), "remote") or "origin"
     if distance.remote == default == "origin":
         return "git fetch -q; "

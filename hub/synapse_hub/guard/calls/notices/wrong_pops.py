@@ -34,7 +34,7 @@ def report(guard: Guard, agent: str, intent: Intent, began: float) -> None:
 
 
 def _pops_its_only_entry(intent: Intent) -> bool:
-    """A call that stashes twice, or takes a second entry, may leave its own behind on purpose."""
+    """Does the call stash once and pop once? Any other call may leave its entry behind on purpose."""
     effects = [effect for step in intent.steps for effect in step.effects]
     pushes = [effect for effect in effects if isinstance(effect, Discards) and effect.source == "stash"]
     takes = [effect for effect in effects if isinstance(effect, TakesStash)]
@@ -70,8 +70,16 @@ def _report_in(guard: Guard, history: RepositoryHistory, agent: str, began: floa
 
 
 def _has_other_writers(store: Store, popped: Stored, left: Sequence[Stored]) -> bool:
-    """Do the popped lines lack all writers of the stashed ones? Git also keeps an entry whose pop conflicts."""
+    """Do the popped lines and the stashed lines have different writers?
+
+    It is not enough that the agent's entry is still listed: Git also keeps an entry whose pop conflicts.
+    """
     state = store.file(popped.worktree, popped.path)
-    owners = [owner for owner in state.ownership.owners if not owner.is_doubtful] if state else []
-    stashed = [owner for change in left for owner in change.entry.owners]
-    return bool(owners) and not any(owner.has_same_actor(other) for owner in owners for other in stashed)
+    if state is None:
+        return False
+    popped_writers = [owner for owner in state.ownership.owners if not owner.is_doubtful]
+    for change in left:
+        for stashed_writer in change.entry.owners:
+            if any(writer.has_same_actor(stashed_writer) for writer in popped_writers):
+                return False
+    return bool(popped_writers)
