@@ -6,6 +6,7 @@ change.
 
 from __future__ import annotations
 
+import math
 from itertools import islice
 from typing import NamedTuple
 
@@ -20,10 +21,10 @@ _CLOCK_STEP_S = 0.1
 
 class _Edit(NamedTuple):
     start: float
-    ended: bool
+    end: float = math.inf
 
     def is_pending(self, at: float) -> bool:
-        return not self.ended and at < self.start + EDIT_INTENT_SECONDS
+        return at < min(self.end, self.start + EDIT_INTENT_SECONDS)
 
 
 class Activity:
@@ -52,7 +53,7 @@ class Activity:
 
     def editing(self, path: str, agent: str, at: float) -> None:
         """Record that ``agent`` is about to edit ``path``."""
-        self._put(path, agent, _Edit(at, ended=False))
+        self._put(path, agent, _Edit(at))
         self.enter(agent, at)
 
     def refused(self, path: str, agent: str) -> None:
@@ -62,7 +63,7 @@ class Activity:
     def wrote(self, path: str, agent: str, at: float) -> None:
         """Record that ``agent`` has finished an edit of ``path``."""
         begun = self._edits.get((path, agent))
-        self._put(path, agent, _Edit(begun.start if begun and begun.is_pending(at) else at, ended=True))
+        self._put(path, agent, _Edit(begun.start if begun and begun.is_pending(at) else at, end=at))
         self.enter(agent, at)
 
     def changed(self, path: str, *, foreign: bool) -> None:
@@ -75,7 +76,8 @@ class Activity:
     def announcers(self, path: str, at: float) -> tuple[str, ...]:
         """The agents that had announced an edit of ``path`` at that time, and not yet made it."""
         edits = ((agent, self._edits.get((path, agent))) for agent in self.active)
-        return tuple(agent for agent, one in edits if one and one.start - _CLOCK_STEP_S <= at and one.is_pending(at))
+        unmade = ((agent, one) for agent, one in edits if one and one.end == math.inf)
+        return tuple(agent for agent, one in unmade if one.start - _CLOCK_STEP_S <= at and one.is_pending(at))
 
     def edited_since(self, agent: str, since: float, *, made_until: float = 0.0) -> list[str]:
         """List the paths whose edit by ``agent`` began after ``since``, or was still pending then.

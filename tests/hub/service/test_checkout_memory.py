@@ -23,6 +23,13 @@ def test_an_edit_is_announced_until_it_is_made():
     assert activity.announcers("a", NOW + 4) == ()
 
 
+def test_an_edit_that_was_under_way_at_a_time_counts_after_its_end_too():
+    activity = Activity()
+    activity.editing("a", "claude-1", NOW)
+    activity.wrote("a", "claude-1", NOW + 3)
+    assert [activity.edited_since("claude-1", NOW + at) for at in (-1, 2, 4)] == [["a"], ["a"], []]
+
+
 def test_memory_is_bounded():
     activity = Activity()
     for number in range(MAX_REMEMBERED_EDITS + 1):
