@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import os
+import pty
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
+from tests.hub.guard.calls.codex_chat import Chat
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import Box
 from tests.support.waiting import until
@@ -89,3 +92,35 @@ def test_lines_stay_protected_if_their_claim_ends_during_a_commands_check(box: B
         call = ben.begin_command("sed -i 's/limit = 12/other = 1/' src/a.py")
         assert not trigger.exists()
         assert ana.name in call.refusal
+
+
+@pytest.fixture
+def terminal() -> Iterator[str]:
+    ours, theirs = pty.openpty()
+    yield os.ttyname(theirs)
+    os.close(ours)
+    os.close(theirs)
+
+
+def test_an_approved_patch_claims_the_one_file_whose_claim_ends_during_its_check(
+    box: Box, repo: Path, terminal: str
+) -> None:
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
+    box.done("synapse-git", "agents", "install", "codex")
+    sections = "*** Update File: src/a.py\n@@\n+first = 1\n*** Update File: src/b.py\n@@\n+second = 2\n"
+    patch = {"command": f"*** Begin Patch\n{sections}*** End Patch\n"}
+    with racing_hub(box, "claim_findings", "of_held") as trigger:
+        ana = SimulatedAgent.started(box, repo)
+        ana.event("UserPromptSubmit", prompt="a request")
+        ana.write("src/a.py", "limit = 12\n")
+        ana.write("src/b.py", "size = 3\n")
+        ana.event("Stop")
+        ben = Chat(box, terminal).agent
+        with closing(ben.route):
+            assert ana.name in ben.begin("apply_patch", patch).refusal
+            assert "allow" in ben.begin("apply_patch", patch).refusal  # only the repeat asks
+            box.done("synapse-git", "allow")
+            trigger.touch()
+            assert ben.begin("apply_patch", patch).ok
+            assert not trigger.exists()
+            assert ben.name in box.synapse("check", "src/a.py").text
