@@ -124,3 +124,12 @@ def test_an_approved_patch_claims_the_one_file_whose_claim_ends_during_its_check
             assert ben.begin("apply_patch", patch).ok
             assert not trigger.exists()
             assert ben.name in box.synapse("check", "src/a.py").text
+
+
+def test_a_subagents_commit_leaves_its_claim_while_its_parent_edits_the_file(box: Box, repo: Path) -> None:
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
+    ana, ben = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+    ana.write("src/a.py", "first\n", agent_id="helper")
+    assert ana.begin_edit(repo / "src/a.py").ok
+    ana.run("git commit -qam first", agent_id="helper")
+    assert ana.name in ben.begin_edit(repo / "src/a.py").refusal
