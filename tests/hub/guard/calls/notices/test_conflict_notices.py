@@ -60,6 +60,13 @@ def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box
     assert "near: one deletes it" in ben.run("git rm -q near").told
 
 
+def test_uncommitted_edits_on_main_are_not_called_the_branch(box, repo):
+    box.done("sh", "-ec", "echo person >src/a.py; git worktree add -q ../ana")
+    told = SimulatedAgent.started(box, repo.parent / "ana").write("src/a.py", "ana\n").told
+    assert "will conflict with uncommitted edits on main when" in told and "1|person" in told
+    assert told.endswith("only after they are committed: resolve this then.")
+
+
 def test_the_earlier_writer_is_not_reminded_at_its_commit(agents):
     ana, ben = agents
     ana.edit("near", "line 10\n", "ana\n")
