@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import cast
+from typing import Any, cast
 
 import click
 
@@ -54,7 +54,7 @@ def setup(context: Context, yes: bool) -> int:
     installed, failed, lines = [], [], [""]
     for name in names:
         try:
-            (report,) = act("install", [name], USER, "/", env)
+            report = _install(context, name)
         except CheckoutError as error:
             failed.append({"name": name, "error": str(error)})
             lines.append(f"{name}: no hooks: {error}")
@@ -75,6 +75,19 @@ def setup(context: Context, yes: bool) -> int:
         lines.append(f"To exclude a directory: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
     context.answer({"agents": installed, "failed": failed, "help_files": help_paths}, "\n".join(lines))
     return EXIT_REFUSED if failed else 0
+
+
+def _install(context: Context, name: str) -> dict[str, Any]:
+    """Add an agent's hooks to the user's settings, and report as `act` does. Raises: CheckoutError."""
+    (report,) = act("install", [name], USER, "/", context.env)
+    here = context.checkout_if_any
+    if here is None or agent_setup.is_ignored(report):
+        return report
+    # The current project's own settings may switch the hooks off. This call finds them installed, and changes nothing.
+    (in_project,) = act("install", [name], USER, here.root, context.env)
+    if agent_setup.is_ignored(in_project):
+        return report | {"state": in_project["state"], "note": in_project["note"]}
+    return report
 
 
 def _add_help(env: Mapping[str, str]) -> tuple[list[str], list[str]]:

@@ -63,6 +63,25 @@ def test_setup_fails_for_settings_that_keep_the_hooks_from_running(box, file, te
     assert "NOT protected" in box.synapse("agents", "install", failure["name"], "--user", cwd=box.home, env=env).out
 
 
+@pytest.mark.parametrize("file", [".claude/settings.json", ".claude/settings.local.json"])
+def test_setup_fails_in_a_project_that_switches_the_hooks_off(box, repo, file):
+    (box.home / ".claude").mkdir()
+    box.write(file, '{"disableAllHooks": true}')
+    ended = box.synapse("setup", "--yes", cwd=repo / "src")
+    assert ended.code == 1 and f"disableAllHooks is true in {repo}/{file}" in ended.out
+    assert "NOT protected" in ended.out and "hooks installed" not in ended.out
+    assert setup_scope.is_set_up(box.env)
+    (repo / file).unlink()
+    assert "claude: hooks already installed" in box.done("synapse-git", "setup", "--yes")
+
+
+def test_setup_fails_if_only_this_project_switches_the_hooks_on(box, repo):
+    box.write(".claude/settings.json", '{"disableAllHooks": true}', cwd=box.home)
+    box.write(".claude/settings.json", '{"disableAllHooks": false}')
+    ended = box.synapse("setup", "--yes")
+    assert ended.code == 1 and f"disableAllHooks is true in {box.home}/.claude/settings.json" in ended.out
+
+
 def test_setup_succeeds_for_hooks_that_wait_for_trust_and_says_that_they_do_not_run_yet(box):
     (box.home / ".codex").mkdir()
     told = box.done("synapse-git", "setup", "--yes", cwd=box.home)
