@@ -14,6 +14,9 @@ from synapse_git.repo import refs
 
 Command = Literal["am", "rebase", "merge", "cherry-pick", "revert", "bisect"]
 
+LAND_RECORD = "rebase-merge/synapse-land"
+"""Where ``land --rebase`` records its stopped rebase in the git dir: the fields of `StoppedLand`, separated by NULs."""
+
 _REBASE_FOLDERS = ("rebase-merge", "rebase-apply")
 _MERGE_REFS: dict[str, Command] = {"MERGE_HEAD": "merge", "CHERRY_PICK_HEAD": "cherry-pick", "REVERT_HEAD": "revert"}
 # The first match counts: `git am` uses a rebase's folder, and a step of a rebase may pick or merge.
@@ -47,6 +50,14 @@ class Unfinished(NamedTuple):
         return "bisect reset" if self.command == "bisect" else f"{self.command} --abort"
 
 
+class StoppedLand(NamedTuple):
+    """A rebase that ``land --rebase`` began for ``agent``: from the commit ``start``, onto the base ``ref``."""
+
+    ref: str
+    start: str
+    agent: str
+
+
 def unfinished(git_dir: str) -> Unfinished | None:
     """The operation to finish or abort next, if there is one. A bisection comes last, since others can run in it."""
     for marker, command in _MARKERS.items():
@@ -68,6 +79,15 @@ def is_applying(git_dir: str) -> bool:
 def is_rebasing(git_dir: str) -> bool:
     """Is a rebase or `git am` unfinished? This never runs Git."""
     return any(os.path.isdir(f"{git_dir}/{folder}") for folder in _REBASE_FOLDERS)
+
+
+def stopped_land(git_dir: str) -> StoppedLand | None:
+    """Read the record of the unfinished rebase. None if there is no rebase, or ``land --rebase`` did not begin it."""
+    try:
+        ref, start, agent = os.fsdecode(files.read(f"{git_dir}/{LAND_RECORD}", _MAX_LINE_BYTES)).split("\0")
+    except (OSError, ValueError):
+        return None
+    return StoppedLand(ref, start, agent)
 
 
 def is_in_series(git_dir: str) -> bool:

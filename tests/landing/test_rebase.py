@@ -115,6 +115,23 @@ def test_a_conflict_stops_in_place_and_the_repeat_says_what_is_missing(project, 
     assert project.sh("cat NEWS; git log -2 --format=%s", cart) == "- old\n- theirs\n- mine\nentry\nmine"
 
 
+@pytest.mark.parametrize("base", ["origin/main", "main"])
+def test_commit_advises_repeating_the_stopped_command_which_keeps_both_entries(project, cart, base):
+    conflict(project, cart)
+    commit(project, cart, "echo '- mine' >>NEWS", "entry")
+    upstream(project, "echo '- theirs' >>NEWS")
+    project.sh("git merge -q --ff-only origin/main")
+    agent = working(project, cart)
+    agent.run(f"synapse-git land --rebase {base}", check=False)
+    agent.write("n", "both\n")
+    refusal = agent.run("synapse-git commit -m resolved", check=False).result
+    printed = refusal.err.partition("Finish it first: ")[2].strip()
+    assert (refusal.code, printed) == (4, f"git add -u && synapse-git land --rebase {base}")
+    agent.run(printed)
+    assert project.sh("cat NEWS; git log -2 --format=%s", cart) == "- old\n- theirs\n- mine\nentry\nmine"
+    agent.exit()
+
+
 def test_an_earlier_commit_keeps_its_message_when_the_whole_line_is_repeated(project, cart):
     conflict(project, cart)
     agent = working(project, cart)

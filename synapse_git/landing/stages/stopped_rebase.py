@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.known_actors import ActorState, KnownActors
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.history import sharing
 from synapse_git.landing.model.branches import Pull
 from synapse_git.landing.model.invocation import Invocation
@@ -22,8 +22,6 @@ from synapse_git.landing.stages.pull_plan import PullPlan
 from synapse_git.repo import commit_lists, git, left_markers, operations, refs
 from synapse_git.repo.checkout import Checkout
 
-_RECORD = "rebase-merge/synapse-land"
-_MAX_RECORD_BYTES = 16_384
 # The script writes the record, since `land` may have been killed by then. It must not claim somebody else's rebase.
 _BEGIN = f"""
 [ -e "${{record%/*}}" ] && exit 1
@@ -60,7 +58,7 @@ def begin(invocation: Invocation, steps: Steps, pull: Pull, plan: PullPlan) -> N
     """Rebase in the checkout itself. Raises: Stopped, NotLanded, CheckoutError."""
     here = invocation.checkout
     combine.protect_ignored(here, plan.local, plan.fetched)
-    given = {"base": plan.fetched.commit, "last": plan.cut, "record": f"{here.git_dir}/{_RECORD}"}
+    given = {"base": plan.fetched.commit, "last": plan.cut, "record": f"{here.git_dir}/{operations.LAND_RECORD}"}
     given |= {"ref": pull.ref, "start": plan.local.commit, "agent": invocation.caller.agent}
     done = _with_driver(here, steps).run(here.root, _BEGIN, **given)
     _check_finished(invocation, pull, done)
@@ -72,17 +70,14 @@ def own_start(invocation: Invocation, pull: Pull) -> str:
     Raises: NotLanded, if that rebase is for another base; CheckoutError.
     """
     here = invocation.checkout
-    try:
-        ref, start, agent = os.fsdecode(files.read(f"{here.git_dir}/{_RECORD}", _MAX_RECORD_BYTES)).split("\0")
-    except (OSError, ValueError):
+    record = operations.stopped_land(here.git_dir)
+    if record is None or not _may_continue(invocation, record.agent):
         return ""
-    if not _may_continue(invocation, agent):
-        return ""
-    if ref != pull.ref and git.commit_id(here.root, pull.ref) != operations.rebase_base(here.git_dir):
-        stopped = pull._replace(ref=ref)
+    if record.ref != pull.ref and git.commit_id(here.root, pull.ref) != operations.rebase_base(here.git_dir):
+        stopped = pull._replace(ref=record.ref)
         fix = f"Finish it first: {_command(invocation, stopped)}\n  {_giving_up(invocation)}"
         raise NotLanded(Reason.BUSY, f"its rebase on {repo_paths.show(stopped.name)} is unfinished", fix)
-    return start
+    return record.start
 
 
 def _may_continue(invocation: Invocation, starter: str) -> bool:
@@ -148,7 +143,7 @@ def _check_finished(invocation: Invocation, pull: Pull, done: Done) -> None:
     here = invocation.checkout
     if done.ok:
         return
-    if not os.path.exists(f"{here.git_dir}/{_RECORD}"):
+    if not os.path.exists(f"{here.git_dir}/{operations.LAND_RECORD}"):
         raise NotLanded(Reason.GIT, "Git could not rebase it", "Mend that, then land again", output=done.errors)
     if unmerged := [path for path, state in _states(here).items() if state in conflict_lines.UNMERGED]:
         raise _at_conflict(invocation, pull, f"it has stopped at a conflict in {_names(unmerged)}", unmerged)
