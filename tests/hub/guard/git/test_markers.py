@@ -44,6 +44,13 @@ def test_the_commit_is_refused_until_the_conflict_is_resolved(box, conflict, com
     allowed(by_agent(box, commit))
 
 
+@pytest.mark.parametrize("conflict", [MERGE, POP])
+def test_unstaging_with_a_plain_reset_does_not_hide_the_markers(box, conflict):
+    assert by_agent(box, conflict).code
+    allowed(by_agent(box, "git reset"))
+    assert REFUSAL in by_agent(box, "git commit -qam x").err
+
+
 def test_a_person_is_not_stopped(box):
     allowed(box.run("sh", "-c", f"{MERGE}; git commit -qam x"))
 
