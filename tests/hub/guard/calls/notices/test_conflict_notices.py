@@ -63,8 +63,8 @@ def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box
 def test_uncommitted_edits_on_main_are_not_called_the_branch(box, repo):
     box.done("sh", "-ec", "echo person >src/a.py; git worktree add -q ../ana")
     told = SimulatedAgent.started(box, repo.parent / "ana").write("src/a.py", "ana\n").told
-    assert "will conflict with uncommitted edits on main when" in told and "1|person" in told
-    assert told.endswith("only after they are committed: resolve this then.")
+    assert "will conflict with uncommitted edits on branch main when" in told and "1|person" in told
+    assert told.endswith("An update brings those edits only after they are committed.")
 
 
 def test_the_earlier_writer_is_not_reminded_at_its_commit(agents):
