@@ -57,6 +57,18 @@ def racing_hub(box: Box, owner: str, function: str) -> Iterator[Path]:
             box.stop_hub()
 
 
+def test_an_edit_claims_a_file_whose_claim_ends_during_its_check(box: Box, repo: Path) -> None:
+    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
+    with racing_hub(box, "claim_findings", "of_held") as trigger:
+        ana, ben = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
+        assert ana.begin_edit(repo / "src/a.py").ok
+        ana.end()
+        trigger.touch()
+        assert ben.begin_edit(repo / "src/a.py").ok
+        assert not trigger.exists()
+        assert ben.name in ana.begin_edit(repo / "src/a.py").refusal
+
+
 @pytest.mark.parametrize("share", ["true", "false"])
 @pytest.mark.parametrize("step", ["collect", "_by_claims_of_edit"])
 def test_lines_stay_protected_if_their_claim_ends_during_an_edits_check(

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import random
-import subprocess
-import sys
 import threading
 from pathlib import Path
 
@@ -14,7 +12,6 @@ from tests.faults import scale
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 from tests.support.box import Box
-from tests.support.waiting import until
 
 FILES = [f"src/{name}.txt" for name in "abcd"]
 # Of each agent: a thousand of all three in the long form, by several seeds.
@@ -123,40 +120,6 @@ def test_a_commit_that_is_noticed_late_leaves_the_claim_of_the_next_edit(box: Bo
     assert not ana.begin_edit(repo / "src/a.py").refusal
     busy.rmdir()
     assert ana.name in ben.begin_edit(repo / "src/a.py").refusal
-
-
-# This hub notices a commit at the worst moment: after an edit's check has found the claim, and before it judges it.
-LATE_HUB = """
-from synapse_hub.__main__ import main
-from synapse_hub.guard.calls.checks import claim_findings
-from synapse_hub.guard.claims.after_commit import AfterCommit
-
-look, of_held, postponed = AfterCommit.look, claim_findings.of_held, []
-
-def look_first(*arguments, **options):
-    while postponed:
-        look(*postponed.pop())
-    return of_held(*arguments, **options)
-
-AfterCommit.look = lambda *arguments: postponed.append(arguments)
-claim_findings.of_held = look_first
-main(["run"])
-"""
-
-
-def test_an_edit_claims_a_file_whose_claim_ends_during_its_check(box: Box, repo: Path) -> None:
-    box.done("git", "config", "synapse.guard.share", "false", cwd=repo)
-    box.stop_hub()
-    with subprocess.Popen([sys.executable, "-c", LATE_HUB], env=box.env, stderr=subprocess.DEVNULL):
-        try:
-            until(lambda: (box.state / "pipes/pid").exists() and box.hub_pid(), 60)
-            ana, ben = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
-            ana.write("src/a.py", "first\n")
-            box.done("git", "commit", "-qam", "first", cwd=repo, env=ana.shell_env)
-            assert ben.begin_edit(repo / "src/a.py").ok
-            assert ben.name in ana.begin_edit(repo / "src/a.py").refusal
-        finally:
-            box.stop_hub()
 
 
 def test_a_waiting_command_does_not_get_an_edit_that_shares_a_word_with_it(box: Box, repo: Path) -> None:
