@@ -171,6 +171,8 @@ def _displace(full: str, old: Snapshot, draft: str, aside: str) -> None:
     if _stamp(os.lstat(full)) != old.stamp:
         raise Changed
     if draft and _exchange(draft, aside, full):
+        if not os.path.lexists(aside):
+            return  # some FUSE file systems rename when asked to swap, so there is no old file left to check
         try:
             _check_unchanged(aside, old)
         except OSError:

@@ -116,6 +116,18 @@ def test_of_two_saves_that_collide_both_are_kept(tmp_path, monkeypatch):
     assert sorted(contents(file.parent).values()) == [b"new\ntwo\n", b"old\none\n"]
 
 
+def test_a_disk_that_renames_when_asked_to_swap_reports_no_failure(tmp_path, monkeypatch):
+    def rename(*names):
+        os.rename(*names)
+        return True
+
+    monkeypatch.setattr(file_system, "exchange", rename)
+    file = prepared(tmp_path, 0, b"old\n")
+    with Replacer(str(tmp_path)) as replacer:
+        replacer.replace(str(file), snapshot(str(file)), NEW)
+    assert contents(file.parent) == {"file": b"new\n"}
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has a file open")
 def test_a_file_that_is_open_for_writing_stays(tmp_path, monkeypatch):
     monkeypatch.setattr(replacing, "_WRITER_PATIENCE_S", 0)
