@@ -168,6 +168,7 @@ def _write(draft: str, new: NewFile, *, sync: bool) -> None:
 
 def _displace(full: str, old: Snapshot, draft: str, aside: str) -> None:
     """Move the file to ``aside``, and ``draft``, if there is one, into its place. Raises: Changed, OSError."""
+    _wait_for_writers(full)
     if _stamp(os.lstat(full)) != old.stamp:
         raise Changed
     if draft and _exchange(draft, aside, full):
@@ -203,13 +204,18 @@ def _check_unchanged(aside: str, old: Snapshot) -> None:
     moved = snapshot(aside)
     if (moved.mode, moved.blob) != (old.mode, old.blob):
         raise Changed
+    _wait_for_writers(aside)
+    if _stamp(os.lstat(aside)) != moved.stamp:
+        raise Changed
+
+
+def _wait_for_writers(path: str) -> None:
+    """Raises: Changed, if a program keeps the file open for writing."""
     deadline = time.monotonic() + _WRITER_PATIENCE_S
-    while file_system.is_open_for_writing(aside):
+    while file_system.is_open_for_writing(path):
         if time.monotonic() > deadline:
             raise Changed("a program has it open for writing. Stop that, and try again")
         time.sleep(_WRITER_POLL_S)
-    if _stamp(os.lstat(aside)) != moved.stamp:
-        raise Changed
 
 
 def _remove_drafts(step: _Step) -> str:

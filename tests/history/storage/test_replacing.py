@@ -4,6 +4,7 @@ import errno
 import itertools
 import os
 import sys
+from contextlib import ExitStack
 
 import pytest
 
@@ -116,12 +117,13 @@ def test_of_two_saves_that_collide_both_are_kept(tmp_path, monkeypatch):
     assert sorted(contents(file.parent).values()) == [b"new\ntwo\n", b"old\none\n"]
 
 
-def test_a_disk_that_renames_when_asked_to_swap_reports_no_failure(tmp_path, monkeypatch):
-    def rename(*names):
-        os.rename(*names)
-        return True
+def rename_instead_of_swapping(*names):
+    os.rename(*names)
+    return True
 
-    monkeypatch.setattr(file_system, "exchange", rename)
+
+def test_a_disk_that_renames_when_asked_to_swap_reports_no_failure(tmp_path, monkeypatch):
+    monkeypatch.setattr(file_system, "exchange", rename_instead_of_swapping)
     file = prepared(tmp_path, 0, b"old\n")
     with Replacer(str(tmp_path)) as replacer:
         replacer.replace(str(file), snapshot(str(file)), NEW)
@@ -129,7 +131,9 @@ def test_a_disk_that_renames_when_asked_to_swap_reports_no_failure(tmp_path, mon
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has a file open")
-def test_a_file_that_is_open_for_writing_stays(tmp_path, monkeypatch):
+@pytest.mark.parametrize("exchange", [file_system.exchange, rename_instead_of_swapping])
+def test_a_file_that_is_open_for_writing_stays(tmp_path, monkeypatch, exchange):
+    monkeypatch.setattr(file_system, "exchange", exchange)
     monkeypatch.setattr(replacing, "_WRITER_PATIENCE_S", 0)
     file = prepared(tmp_path, 0, b"old\n")
     with Replacer(str(tmp_path)) as replacer:
@@ -141,3 +145,19 @@ def test_a_file_that_is_open_for_writing_stays(tmp_path, monkeypatch):
         with open(file, "rb"):
             replacer.replace(str(file), snapshot(str(file)), NEW)
     assert contents(file.parent) == {"file": b"new\n"}
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells who has a file open")
+def test_a_file_that_is_opened_for_writing_just_before_the_swap_stays(tmp_path, monkeypatch):
+    def open_first(*names):
+        writers.append(opened.enter_context(file.open("ab")))
+        return exchange(*names)
+
+    file, writers, exchange = prepared(tmp_path, 0, b"old\n"), [], file_system.exchange
+    monkeypatch.setattr(replacing, "_WRITER_PATIENCE_S", 0)
+    monkeypatch.setattr(file_system, "exchange", open_first)
+    with ExitStack() as opened, Replacer(str(tmp_path)) as replacer:
+        with pytest.raises(Changed, match="open for writing"):
+            replacer.replace(str(file), snapshot(str(file)), NEW)
+        writers[0].write(b"saved\n")
+    assert contents(file.parent) == {"file": b"old\nsaved\n"}
