@@ -9,24 +9,20 @@ from __future__ import annotations
 import io
 import os
 import re
-import shutil
 import sys
 import tempfile
-import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.merging import unmerged_history
+from synapse_git.merging import scratch_folders, unmerged_history
 from synapse_git.merging.unmerged_history import Beginning
 from synapse_git.repo import git
 
 DIFF_TREES = ("diff-tree", "--always", "-r", "-z", "--no-renames")
 
-_PREFIX = "synapse-git-merge-"
-_ABANDONED_AFTER_S = 3600.0
 _SETTINGS = ("core.fsync=none", "core.compression=0", f"core.hooksPath={os.devnull}")
 _MERGE_TREE = ("merge-tree", "--write-tree", "--stdin", "-z", "--no-messages")
 _TEXT_DRIVER = "git merge-file --quiet %A %O %B 2>/dev/null || exit 1"
@@ -80,9 +76,9 @@ def opened(
     # A merge driver may be any program, and may change files in the checkout.
     stand_in = _TEXT_DRIVER if drivers_as_text else "true"
     drivers = [f"{key}={stand_in}" for key in settings if key.startswith("merge.")]
-    _remove_abandoned()
+    scratch_folders.remove_abandoned()
     try:
-        with tempfile.TemporaryDirectory(prefix=_PREFIX) as scratch:
+        with scratch_folders.made() as scratch:
             for name in ("info", "objects", "refs"):
                 os.mkdir(f"{scratch}/{name}")
             yield Merger(directory, common_dir, drivers, scratch)
@@ -90,16 +86,6 @@ def opened(
         raise CheckoutError(
             f"cannot merge in a temporary directory: {error}. Free some space, or set TMPDIR"
         ) from error
-
-
-def _remove_abandoned() -> None:
-    """A process that was killed leaves its directory behind."""
-    with suppress(OSError), os.scandir(tempfile.gettempdir()) as entries:
-        for entry in entries:
-            if entry.name.startswith(_PREFIX):
-                found = entry.stat(follow_symlinks=False)
-                if found.st_uid == os.geteuid() and found.st_mtime < time.time() - _ABANDONED_AFTER_S:
-                    shutil.rmtree(entry.path, ignore_errors=True)
 
 
 class Merger:

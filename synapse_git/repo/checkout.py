@@ -87,6 +87,14 @@ def linked(git_dir: str) -> str:
     return os.path.dirname(dot_git)
 
 
+def lock_reason(git_dir: str) -> str:
+    """Return the reason with which a linked worktree is locked; '' if it has no lock, or no reason was given."""
+    try:
+        return os.fsdecode(files.read(git_dir + "/locked", _LONGEST)).strip()
+    except OSError:
+        return ""
+
+
 def branch(git_dir: str) -> str:
     """The branch as valid text, for display; '' for a detached HEAD, or if Git fails. To decide, use `refs.branch`."""
     try:

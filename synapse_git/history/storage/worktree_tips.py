@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.base import files
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import checkout, refs
+from synapse_git.repo import checkout, refs, temporary_worktrees
 
 _KIND = "worktree-tip-1"
 # Facts expire, so that of an idle worktree is written again this often.
@@ -48,7 +48,8 @@ class WorktreeTip(msgspec.Struct, frozen=True):
 def note(store: Store, root: str, git_dir: str, *, is_committing: bool = False) -> None:
     """Store where HEAD is now, if this is a linked worktree. ``is_committing``: Git is about to make a commit."""
     made_at = _made_at(git_dir)
-    if not made_at:
+    # What `land` commits in its temporary worktree only combines commits that branches have.
+    if not made_at or temporary_worktrees.is_marked(git_dir):
         return
     with store.transaction():  # HEAD is read inside, so that a slower thread cannot store an older one
         branch, commit, now = refs.branch(git_dir), refs.head(git_dir), time.time()

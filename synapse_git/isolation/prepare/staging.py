@@ -32,6 +32,7 @@ def opened(root: str, progress: Progress) -> Iterator[str]:
             progress("Waiting for another prepare in this worktree…")
             if not files.lock(descriptor, _PATIENCE_S):
                 raise OSError(errno.EBUSY, "another prepare has not finished", root)
+        _check_ours(top)
         mirror.make_directory(top)
         try:
             for name, content in _MARKS.items():
@@ -74,3 +75,10 @@ def publish(staged: str, root: str, path: str) -> bool:
             os.rename(f"{target}/{cache}", f"{source}/{cache}")
     os.rename(source, target)  # it fails unless the target is missing or empty
     return True
+
+
+def _check_ours(top: str) -> None:
+    """Raise OSError if ``top`` has anything but what `opened` puts there, since it is deleted afterwards."""
+    names = set(os.listdir(top)) if os.path.lexists(top) else set()
+    if not names <= _MARKS.keys() and names != {*_MARKS, "files"}:
+        raise OSError(errno.EEXIST, "this folder is needed for the copies. Move it away", top)

@@ -12,9 +12,8 @@ from synapse_git.landing.model import steps
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Reason
-from synapse_git.landing.stages import combine
 from synapse_git.landing.stages.destination import Candidate
-from synapse_git.repo import git
+from synapse_git.repo import git, temporary_worktrees
 from synapse_git.repo.checkout import Checkout
 
 
@@ -43,7 +42,7 @@ def _directory(here: Checkout, branch: Branch) -> str:
 
     Husky keeps its hooks in an ignored directory, which a new worktree does not have.
     """
-    if combine.is_temporary(branch.root):
+    if temporary_worktrees.is_at(branch.root):
         return here.root
     for folder in git.output(here.root, "config", "--get-all", "core.hooksPath", ok=(0, 1)).splitlines():
         ours, theirs = (os.path.join(root, folder, "pre-push") for root in (here.root, branch.root))

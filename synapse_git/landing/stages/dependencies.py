@@ -8,7 +8,7 @@ from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.stages import combine
-from synapse_git.repo import ancestry, git, reflogs, settings
+from synapse_git.repo import ancestry, git, reflogs, settings, temporary_worktrees
 
 
 def advice(invocation: Invocation, branch: Branch, main: Branch) -> str:
@@ -24,7 +24,7 @@ def advice(invocation: Invocation, branch: Branch, main: Branch) -> str:
     names = texts.few([*map(repo_paths.show, sorted(locks))])
     why = f"{names} has changed, so the dependencies may be out of date"
     install = " && ".join(lock_files.install_command(branch.root, lock) for lock in sorted(locks))
-    if combine.is_temporary(branch.root):
+    if temporary_worktrees.is_at(branch.root):
         return f"{why}. Begin {settings.LAND_TEST.key} with their install: {install}"
     if fork != main.commit:  # the branch was put back, and has its earlier lock file again
         install = f"{_update_command(invocation, branch, main)} && {install}"

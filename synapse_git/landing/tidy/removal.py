@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import psutil
 
-from synapse_git.base import files, process_table, processes, repo_paths, texts
+from synapse_git.base import process_table, processes, repo_paths, texts
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.isolation.environment import leads_back
 from synapse_git.landing.model import branches, set_aside
@@ -30,8 +30,7 @@ if [ -n "$root" ]; then git worktree remove --force "$root" || exit; fi
 git update-ref -d "$ref" "$tip" || exit
 git config --remove-section "branch.$name" 2>/dev/null || true"""
 # Claude Code locks its worktree with a reason such as "claude session NAME (pid 123 start 456)".
-_PID = re.compile(rb"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
-_MAX_LOCK_BYTES = 4096
+_PID = re.compile(r"\bpid[ :=]+([1-9]\d{0,8})\b", re.IGNORECASE)
 
 
 class Verdict(NamedTuple):
@@ -120,10 +119,7 @@ def _in_use(here: Checkout, root: str, people: Sequence[str]) -> str:
 
 def _has_stale_lock(root: str) -> bool:
     """Does the worktree's lock name processes, and have they all ended? Any other lock is somebody's wish."""
-    try:
-        pids = _PID.findall(files.read(f"{checkout.at(root)}/locked", _MAX_LOCK_BYTES))
-    except OSError:
-        return False
+    pids = _PID.findall(checkout.lock_reason(checkout.at(root)))
     return bool(pids) and not any(processes.is_running(int(pid), "") for pid in pids)
 
 

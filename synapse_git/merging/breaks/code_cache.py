@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
@@ -16,7 +15,7 @@ from synapse_git.languages.imports import manifests
 from synapse_git.languages.imports.project_files import LANDMARKS
 from synapse_git.languages.source import Mention, Source
 from synapse_git.languages.symbols import Declarations, Use
-from synapse_git.merging import hunks
+from synapse_git.merging import hunks, scratch_folders
 from synapse_git.merging.breaks import changed_lines, time_limit
 from synapse_git.merging.breaks.changed_lines import ChangedLines
 from synapse_git.merging.outlines.contents import Contents, Version
@@ -131,7 +130,7 @@ class CodeCache:
         texts = {"ours": self.text(ours), "base": self.text(base), "theirs": self.text(theirs)}
         if texts["ours"] == texts["theirs"]:
             return frozenset()
-        with tempfile.TemporaryDirectory(prefix="synapse-git-merge-") as scratch:
+        with scratch_folders.made() as scratch:
             for name, content in texts.items():
                 Path(scratch, name).write_bytes(content)
             status, merged, _ = git.ask(["-C", scratch, "merge-file", "-p", "-q", *texts], git.scrubbed(os.environ))

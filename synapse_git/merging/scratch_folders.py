@@ -1,0 +1,34 @@
+"""Private temporary folders for merges that must not touch the repository."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+_PREFIX = "synapse-git-merge-"
+# A user's folder can have the same prefix, so this file proves that a folder is ours.
+_MARK = ".synapse-git-scratch"
+_ABANDONED_AFTER_S = 3600.0
+
+
+@contextmanager
+def made() -> Iterator[str]:
+    """Yield the path of a new folder, and remove it afterwards. Raises: OSError."""
+    with tempfile.TemporaryDirectory(prefix=_PREFIX) as folder:
+        Path(folder, _MARK).touch()
+        yield folder
+
+
+def remove_abandoned() -> None:
+    """Remove the old folders that killed processes have left."""
+    with suppress(OSError), os.scandir(tempfile.gettempdir()) as entries:
+        for entry in entries:
+            if entry.name.startswith(_PREFIX) and os.path.lexists(f"{entry.path}/{_MARK}"):
+                found = entry.stat(follow_symlinks=False)
+                if found.st_uid == os.geteuid() and found.st_mtime < time.time() - _ABANDONED_AFTER_S:
+                    shutil.rmtree(entry.path, ignore_errors=True)
