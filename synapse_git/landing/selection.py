@@ -49,7 +49,7 @@ def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
     if ref == current.upstream:
         return Pull(current, ref)
     lines = mainlines.read(here.common_dir)
-    if ref not in lines.refs or find(known, name, here.root):
+    if not git.commit_id(here.root, ref) or find(known, name, here.root):
         return None
     # A pull runs no tests, so it is no way to bring a feature into main.
     long_lived = lines.of_ref(current.ref)

@@ -26,6 +26,8 @@ _MARKERS: dict[str, Command] = {
     "rebase-merge": "rebase",
     **_MERGE_REFS,
 }
+# The steps of a rebase that can stop without naming a commit.
+_PAUSES = (b"break", b"b", b"exec", b"x")
 _MAX_LINE_BYTES = 16_384
 
 
@@ -88,6 +90,36 @@ def stopped_land(git_dir: str) -> StoppedLand | None:
     except (OSError, ValueError):
         return None
     return StoppedLand(ref, start, agent)
+
+
+def plain_rebase_start(git_dir: str) -> str:
+    """Return the commit at which the unfinished rebase began; '' unless it only copies commits and moves refs."""
+    steps = [*_rebase_steps(git_dir, "done"), *_rebase_steps(git_dir, "git-rebase-todo")]
+    is_plain = set(steps) <= {b"pick", b"p", b"update-ref", b"u"}
+    return _first_line(f"{git_dir}/rebase-merge/orig-head") if is_plain else ""
+
+
+def is_rebase_cut_off(git_dir: str) -> bool:
+    """Has Git left its rebase in the middle of a step, as when it is killed? It may also still be running.
+
+    Git lists a step as done before it copies the commit. So ``git rebase --continue`` would then skip that commit.
+    """
+    if not os.path.isdir(f"{git_dir}/rebase-merge"):
+        return False
+    done = _rebase_steps(git_dir, "done")
+    return not done or (done[-1] not in _PAUSES and not refs.pseudo_ref(git_dir, "REBASE_HEAD"))
+
+
+def _rebase_steps(git_dir: str, name: str) -> list[bytes]:
+    """List the first word of each step in one of a rebase's two lists."""
+    with suppress(OSError), open(f"{git_dir}/rebase-merge/{name}", "rb") as file:
+        return [line.split()[0] for line in file if line[:1].isalpha()]
+    return []
+
+
+def key(git_dir: str, began: float) -> str:
+    """Return the key under which the edit history knows the operation that began at this Unix time."""
+    return f"{os.path.basename(git_dir).encode(errors='replace').decode()} {began}"
 
 
 def is_in_series(git_dir: str) -> bool:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Sequence
+import re
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.repo import git
 
 # Paths that are named on one command line.
+_PLAIN_PATH = re.compile(r"[\w.][\w./@+-]*")
 _MOST_SPECS = 500
 
 
@@ -18,6 +20,12 @@ def specs(paths: Collection[str]) -> list[str]:
     if len(paths) > _MOST_SPECS:
         return []
     return [f":(top,literal){os.fsdecode(repo_paths.to_bytes(path))}" for path in paths]
+
+
+def add_arguments(paths: Iterable[str]) -> str:
+    """Spell the arguments of a printed ``git add`` for exactly these files. It works in any folder of the worktree."""
+    pathspecs = (f":/{path}" if _PLAIN_PATH.fullmatch(path) else f":(top,literal){path}" for path in paths)
+    return " ".join(["add", *map(texts.shell, pathspecs)])
 
 
 def ask(root: str, arguments: Sequence[str]) -> bytes:

@@ -26,3 +26,13 @@ def project(account):
 @pytest.fixture
 def remote(project):
     return Remote(project)
+
+
+@pytest.fixture
+def cart(project):
+    """A worktree that tracks origin/main."""
+    project.commit("seq 20 >n; echo '- old' >NEWS")
+    project.sh("git clone -q . ../up; git -C ../up config receive.denyCurrentBranch updateInstead")
+    project.sh("git remote add origin ../up; git remote set-url origin $(cd ../up; pwd); git fetch -q")
+    project.sh("git branch -qu origin/main; git worktree add -q ../cart -b cart origin/main")
+    return project.root.parent / "cart"

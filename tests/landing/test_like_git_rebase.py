@@ -1,4 +1,7 @@
-"""`land --rebase` ends as real `git rebase` does, but for the changelog. No kill loses anything."""
+"""`land --rebase` ends as real `git rebase` does, but for the changelog. No kill loses anything.
+
+In a clean worktree it rebases in place. A case with "edits" takes the other path, through a temporary worktree.
+"""
 
 import random
 import shutil
@@ -48,6 +51,15 @@ def make_history(project, dice, case):
     project.sh("git remote add origin ../up; git pull -q --ff-only origin main")
     start = "--detach" if "detached" in case else "-b work"
     project.sh(f"git worktree add -q {start} ../work origin/main; cd ../work; {commits(dice, 4, own_lines)}")
+    if "pushed" in case:
+        project.sh(f"cd ../work; git push -q origin work; {commits(dice, dice.randrange(2), own_lines)}")
+    if "squashed" in case:
+        squashed = project.sh("git rev-parse HEAD", project.root.parent / "work")
+        project.sh("cd ../up; git fetch -q ../repo work; git merge -q --squash FETCH_HEAD; git commit -qm squashed")
+        project.sh(f"cd ../work; {commits(dice, 2, own_lines)}")
+    if "crash" in case:  # both sides change the file, so Git calls its merge driver
+        project.sh("cd ../work; echo last >>n; git commit -qam last")
+        project.sh("cd ../up; sed 1d n >new; mv new n; git commit -qam first")
     if "reset" in case:
         project.sh("git -C ../up reset -q --hard HEAD^")
     if "picked" in case:
@@ -57,6 +69,8 @@ def make_history(project, dice, case):
     if "local" in case:
         project.sh("git reset -q --hard origin/main")
         return ["main"]
+    if "squashed" in case:
+        return ["--onto", "origin/main", squashed]
     return ["origin/main"] if "detached" in case else ["--fork-point", "origin/main"]
 
 
@@ -86,6 +100,20 @@ def interrupt(project, dice, work, base, folder):
     assert "Traceback" not in ended.text
 
 
+def crash_git(project, work):
+    """Kill Git itself in the middle of a pick. `land` must not go on with that rebase, and its advice must work."""
+    before = project.at("work")
+    project.sh("echo 'n merge=crash' >.git/info/attributes")
+    project.sh("git config merge.crash.driver 'rm %O %A %B; kill -KILL $PPID'")
+    assert project.outcome("--rebase", "origin/main", cwd=work)["status"] == "failed"
+    project.sh("rm -f .git/info/attributes .git/worktrees/work/index.lock; git config --remove-section merge.crash")
+    if (project.root / ".git/worktrees/work/rebase-merge").exists():
+        advice = project.outcome("--rebase", "origin/main", cwd=work)["fix"]
+        assert "--continue" not in advice
+        project.sh(advice.partition("start over: ")[2].partition(" && ")[0], work)
+    assert project.at("work") == before
+
+
 @pytest.mark.parametrize("seed", range(times(1, 10)))
 @pytest.mark.parametrize(
     "case",
@@ -96,18 +124,28 @@ def interrupt(project, dice, work, base, folder):
         "conflicts detached local",
         "detached edits kills",
         "picked local edits",
+        "pushed conflicts kills",
+        "pushed edits kills",
+        "squashed kills",
+        "squashed edits",
+        "pushed squashed conflicts",
+        "crash",
+        "crash conflicts pushed",
     ],
 )
 def test_land_gives_the_commits_of_git_rebase(project, tmp_path, case, seed):
     dice = random.Random(f"{case} {seed}")
     work = project.root.parent / "work"
     arguments = make_history(project, dice, case)
-    base = arguments[-1]
+    base = "main" if "local" in case else "origin/main"
     twin, expected_stops = rebase_with_git(project, work, arguments)
     if "edits" in case:
         project.sh("echo edit >>n; echo new >untracked; echo staged >staged; git add staged", work)
     uncommitted = "git status --porcelain; git diff -U0 | grep '^[-+]' || true"
     before = project.sh(uncommitted, work)
+
+    if "crash" in case:
+        crash_git(project, work)
 
     stops = 0
     while True:
@@ -125,3 +163,6 @@ def test_land_gives_the_commits_of_git_rebase(project, tmp_path, case, seed):
     assert result(project, work, base) == result(project, twin, base)
     assert project.sh(uncommitted, work) == before
     assert project.sh("git stash list") == ""
+    if "pushed" in case and "squashed" not in case:
+        project.sh("git push -q --force-with-lease --force-if-includes origin work", work)
+        assert project.sh("git -C ../up rev-parse work") == project.at("work")

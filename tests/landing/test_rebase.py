@@ -2,52 +2,12 @@
 
 import pytest
 
-from tests.simulated_agent.agent import SimulatedAgent
-from tests.simulated_agent.routes import OwnProcess
-
-REBASE = "synapse-git land --rebase origin/main"
+from tests.landing.rebases import REBASE, change, commit, conflict, rebase, upstream, working
 
 
 @pytest.fixture(scope="module", autouse=True)
 def _hooks(account):
     account.done("synapse-git", "agents", "install", "claude", "--user")
-
-
-@pytest.fixture
-def cart(project):
-    """A worktree that tracks origin/main."""
-    project.commit("seq 20 >n; echo '- old' >NEWS")
-    project.sh("git clone -q . ../up; git -C ../up config receive.denyCurrentBranch updateInstead")
-    project.sh("git remote add origin ../up; git remote set-url origin $(cd ../up; pwd); git fetch -q")
-    project.sh("git branch -qu origin/main; git worktree add -q ../cart -b cart origin/main")
-    return project.root.parent / "cart"
-
-
-def upstream(project, script):
-    project.sh(f"(cd ../up; {script}; git add -A; git commit -qm theirs); git fetch -q")
-
-
-def commit(project, root, script, subject="mine"):
-    project.sh(f"{script}; git add -A; git commit -qm {subject}", root)
-
-
-def change(line, word):
-    return f"sed '{line}s/.*/{word}/' n >new; mv new n"
-
-
-def conflict(project, root):
-    commit(project, root, change(10, "mine"))
-    upstream(project, change(10, "theirs"))
-
-
-def working(project, root):
-    agent = SimulatedAgent.started(project.box, root, route=OwnProcess)
-    agent.event("UserPromptSubmit", prompt="work")
-    return agent
-
-
-def rebase(project, root, *arguments, **given):
-    return project.outcome("--rebase", *(arguments or ["origin/main"]), cwd=root, **given)
 
 
 def test_it_lists_what_has_come_in_and_keeps_both_entries_and_uncommitted_edits(project, cart):
@@ -78,9 +38,9 @@ def test_a_local_base_stays_where_it_is_and_has_no_fork_point(project, cart):
     assert "handed" in project.files("cart")
 
 
-def test_it_refuses_pushed_commits_a_long_lived_branch_and_wrong_words(project, cart):
+def test_it_refuses_shared_commits_a_long_lived_branch_and_wrong_words(project, cart):
     commit(project, cart, "echo mine >mine")
-    project.sh("git push -q origin cart", cart)
+    project.sh("git push -q origin cart cart:other", cart)
     upstream(project, "echo theirs >theirs")
     before = project.at("cart main")
     assert "pushed to origin/cart" in rebase(project, cart)["detail"]
@@ -126,7 +86,7 @@ def test_commit_advises_repeating_the_stopped_command_which_keeps_both_entries(p
     agent.write("n", "both\n")
     refusal = agent.run("synapse-git commit -m resolved", check=False).result
     printed = refusal.err.partition("Finish it first: ")[2].strip()
-    assert (refusal.code, printed) == (4, f"git add -u && synapse-git land --rebase {base}")
+    assert (refusal.code, printed) == (4, f"git add :/n && synapse-git land --rebase {base}")
     agent.run(printed)
     assert project.sh("cat NEWS; git log -2 --format=%s", cart) == "- old\n- theirs\n- mine\nentry\nmine"
     agent.exit()
@@ -175,7 +135,7 @@ def test_another_conflict_in_a_changelog_is_marked_and_gits_own_commands_work(pr
 def test_it_does_not_go_on_with_a_rebase_of_somebody_else(project, cart):
     conflict(project, cart)
     project.sh("! git rebase origin/main; echo both >n; git add n", cart)
-    assert rebase(project, cart)["reason"] == "busy"
+    assert rebase(project, cart, agent="ann")["reason"] == "busy"
     project.sh("git rebase --abort", cart)
     assert rebase(project, cart, agent="ann")["reason"] == "conflict"
     project.sh("echo both >n; git add n", cart, agent="ann")
@@ -205,7 +165,7 @@ def test_the_advice_works_where_the_checkout_was_named(project, cart):
     stopped = project.box.synapse("-C", str(cart), "land", "--rebase", "origin/main", cwd=project.root)
     project.sh("echo both >../cart/n; echo edit >>NEWS")
     before = project.status()
-    (printed,) = [line for line in stopped.text.splitlines() if "add -u" in line]
+    (printed,) = [line for line in stopped.text.splitlines() if " add :/n" in line]
     project.sh(printed)
     assert project.at("cart^") == project.at("origin/main")
     assert project.status() == before

@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
+from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.landing.model.outcome import Outcome
@@ -79,6 +80,10 @@ class Invocation:
             return settings.limit_s(settings.LAND_TIMEOUT.given(self.checkout.settings))
         except ValueError as error:
             raise UsageError(f"{key}: {error}. For example: git config {key} 20m") from error
+
+    def typed(self, program: str) -> str:
+        """Begin a printed command that acts on the caller's checkout, wherever its reader is."""
+        return f"{program} -C {texts.shell(self.checkout.root)}" if self.is_elsewhere else program
 
     def checkout_at(self, root: str) -> Checkout:
         """Another worktree of the same repository."""

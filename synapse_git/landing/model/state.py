@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import asdict, dataclass, field
+from functools import partial
 from typing import NamedTuple
 
 from synapse_git.base import files
 from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import checkout_ids
 from synapse_git.repo.checkout import Checkout
 
 _FORMAT = 1
@@ -110,17 +112,32 @@ def write(here: Checkout, state: State) -> None:
 @contextmanager
 def locked(here: Checkout, on_wait: Callable[[], None]) -> Iterator[int]:
     """Exclude other landings even without the hub, and wait for the last Git step of one that was killed."""
+    with _folder_locked(folder(here), 0o700, on_wait) as descriptor:
+        with suppress(OSError):
+            _note_crash(here)
+        yield descriptor
+
+
+def checkout_locked(git_dir: str, say: Callable[[str], None]) -> AbstractContextManager[int]:
+    """Keep a rebase in one checkout apart from another rebase, a pull and a landing there.
+
+    Whoever also needs the landing lock takes that first. Raises: CheckoutError.
+    """
+    waiting = "waiting for the landing or rebase in that worktree to end …"
+    return _folder_locked(f"{git_dir}/{checkout_ids.FOLDER}", 0o777, partial(say, waiting))
+
+
+@contextmanager
+def _folder_locked(path: str, mode: int, on_wait: Callable[[], None]) -> Iterator[int]:
     try:
-        os.makedirs(folder(here), mode=0o700, exist_ok=True)
-        descriptor = os.open(folder(here), os.O_RDONLY)
+        os.makedirs(path, mode, exist_ok=True)
+        descriptor = os.open(path, os.O_RDONLY)
     except OSError as error:
-        raise CheckoutError(f"cannot write to {folder(here)}: {error.strerror}") from error
+        raise CheckoutError(f"cannot write to {path}: {error.strerror}") from error
     try:
         if not files.lock(descriptor, 1.0):
             on_wait()
             files.lock(descriptor, float("inf"))
-        with suppress(OSError):
-            _note_crash(here)
         yield descriptor
     finally:
         os.close(descriptor)

@@ -5,19 +5,19 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Collection, Mapping
-from contextlib import suppress
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 
 from synapse_git.base import files, repo_paths, texts
-from synapse_git.base.errors import CheckoutError
 from synapse_git.history import sharing
-from synapse_git.landing.model import branches, state
+from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.merging import changelogs, hunks, merged_branches
-from synapse_git.repo import git
+from synapse_git.landing.model.steps import Steps
+from synapse_git.merging import changelog_driver, changelogs, hunks, merged_branches
+from synapse_git.repo import commit_lists, git
 from synapse_git.repo.checkout import Checkout
 
-_DRIVER = "synapse-git-changelog"
 _MAX_ATTRIBUTES_BYTES = 1 << 20
 
 
@@ -34,25 +34,41 @@ def mergeable(here: Checkout, branch: Branch, main: Branch) -> dict[str, bytes]:
     return merged
 
 
-def driver_settings(
-    here: Checkout, paths: Collection[str], env: Mapping[str, str], *, is_checked: bool = True
-) -> dict[str, str]:
-    """Git's settings under which it merges ``paths`` with our driver. Raises: CheckoutError.
+def mergeable_by_commit(here: Checkout, branch: Branch, main: Branch) -> list[str]:
+    """Select the `mergeable` changelogs for which a rebase gives the same entries. Raises: CheckoutError.
+
+    A rebase in the user's worktree cannot be tried and put back, so its merges are made in memory first.
+    """
+    found = []
+    last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
+    for path, expected in mergeable(here, branch, main).items():
+        with suppress(git.GitFailed):  # one of the commits lacks the file
+            content: bytes | None = _content(here, main.commit, path)
+            for commit in commit_lists.ids(here.root, f"{last}..{branch.commit}", merges="none", oldest_first=True):
+                before, after = _content(here, f"{commit}^", path), _content(here, commit, path)
+                if content is not None and before != after:
+                    content = changelogs.merge(before, content, after)
+            if content is not None and _lines(content) == _lines(expected):
+                found.append(path)
+    return found
+
+
+@contextmanager
+def merging(here: Checkout, steps: Steps, *, checked: Iterable[str], strict: Iterable[str] = ()) -> Iterator[Steps]:
+    """Yield steps in which Git merges these changelogs with `changelog_driver`, which explains the two modes.
 
     The driver is named in a copy of the user's own attributes file, so a driver that the repository names still wins.
-    ``is_checked``: the paths are `mergeable`. Otherwise the driver checks each commit by itself.
     """
-    attributes = f"{state.folder(here)}/attributes"
-    lines = [b"%s merge=%s\n" % (_pattern(path), _DRIVER.encode()) for path in paths]
-    try:
-        files.write(attributes, b"".join([_user_attributes(here, env), b"\n", *lines]), 0o600)
-    except OSError as error:
-        raise CheckoutError(f"cannot write to {state.folder(here)}: {error.strerror}") from error
     python = texts.shell(sys.executable).replace("%", "%%")
-    command = f"{python} -I -m synapse_git.merging.changelog_driver %O %A %B"
-    if not is_checked:
-        command += " %L"
-    return {"core.attributesFile": attributes, f"merge.{_DRIVER}.driver": command}
+    with tempfile.NamedTemporaryFile(prefix="synapse-git-") as attributes:
+        settings = {"core.attributesFile": attributes.name}
+        attributes.write(_user_attributes(here, steps.env) + b"\n")
+        for mode, paths in ((changelog_driver.STRICT, strict), (changelog_driver.CHECKED, checked)):
+            driver = f"synapse-git-changelog-{mode}"
+            settings[f"merge.{driver}.driver"] = f"{python} -I -m {changelog_driver.__name__} %O %A %B %L {mode}"
+            attributes.writelines(b"%s merge=%s\n" % (_pattern(path), driver.encode()) for path in paths)
+        attributes.flush()
+        yield steps.with_settings(settings)
 
 
 def differing(here: Checkout, commit: str, expected: Mapping[str, bytes]) -> list[str]:

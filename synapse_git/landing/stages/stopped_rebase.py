@@ -1,4 +1,4 @@
-"""Let ``land --rebase`` stop at a conflict in the caller's own worktree, and go on when it is repeated.
+"""Begin the rebase of ``land --rebase``, which may stop at a conflict, and go on with it when that is repeated.
 
 This is an ordinary rebase of Git's, so ``git rebase --abort`` and ``--continue`` work too. Our record of it is in Git's
 folder for that rebase, and ends with it.
@@ -7,31 +7,48 @@ folder for that rebase, and ends with it.
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.known_actors import ActorState, KnownActors
 from synapse_git.base import repo_paths, texts
 from synapse_git.history import sharing
-from synapse_git.landing.model.branches import Pull
+from synapse_git.history.storage import makers
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch, Pull
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Done, Steps
-from synapse_git.landing.stages import combine, conflict_lines, people
+from synapse_git.landing.stages import approval, combine, conflict_lines, people
 from synapse_git.landing.stages.pull_plan import PullPlan
-from synapse_git.repo import commit_lists, git, left_markers, operations, refs
+from synapse_git.repo import ancestry, commit_lists, git, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 
+# If Git fails without a conflict, as when a hook refuses a commit, the rebase is given up. But an abort would reset a
+# file that somebody has saved meanwhile, so then the rebase stays.
 # The script writes the record, since `land` may have been killed by then. It must not claim somebody else's rebase.
 _BEGIN = f"""
 [ -e "${{record%/*}}" ] && exit 1
-{combine.START_REBASE} && exit
-[ -d "${{record%/*}}" ] && printf '%s\\0%s\\0%s' "$ref" "$start" "$agent" >"$record"
+git $options {combine.REBASE_ARGUMENTS} >&2 && exit
+[ -d "${{record%/*}}" ] || exit 1
+git diff --quiet --ignore-submodules && [ -z "$(git ls-files --unmerged)" ] && git rebase --abort && exit 1
+printf '%s\\0%s\\0%s' "$ref" "$start" "$agent" >"$record"
 false"""
+# After a conflict, Git would take a line of the message such as "#12 Add a cart" for a comment, and remove it.
 _GO_ON = """
 export GIT_EDITOR=true
 [ -z "$original" ] || git commit --quiet --amend --only --allow-empty --no-verify -C "$original" >&2 || exit
+comment=$(git config core.commentChar) || comment='#'
+if git log -1 --no-show-signature --format=%B REBASE_HEAD -- 2>/dev/null | cut -c1 | grep -qxF -- "$comment" &&
+    ! git diff --cached --quiet --ignore-submodules=none
+then
+    (export GIT_REFLOG_ACTION='rebase (continue)'
+        git commit --quiet --no-verify --cleanup=verbatim -C REBASE_HEAD >&2) || exit
+fi
 git rebase --continue >&2"""
+# In these states of a conflict, one side lacks the file.
+_ONE_SIDED = ("DD", "DU", "UD", "AU", "UA")
 _OVERRIDE = "SYNAPSE_OVERRIDE"
 
 
@@ -39,45 +56,62 @@ class Stopped(NotLanded):
     """The rebase is unfinished, and waits for the caller."""
 
 
-def check_may_stop(invocation: Invocation, pull: Pull, conflict: NotLanded) -> None:
-    """Raise ``conflict`` unless a stopped rebase would be in nobody's way. Raises: CheckoutError."""
-    here, caller = invocation.checkout, invocation.caller.agent
-    is_linked = here.git_dir != here.common_dir
-    if not is_linked or not all(agent_names.related(name, caller) for name in people.people_in(invocation, here.root)):
-        conflict.fix = f"Nothing has changed. {conflict.fix}"
-        raise conflict
-    if edited := _states(here):
-        conflict.fix = (
-            f"Nothing has changed, because of uncommitted edits in {_names([*edited])}. "
-            f"Commit them, and it will stop at the conflict for you to resolve: {_command(invocation, pull)}"
-        )
-        raise conflict
+def begin(invocation: Invocation, steps: Steps, pull: Pull, plan: PullPlan, *, may_move_others: bool) -> list[str]:
+    """Rebase in the checkout itself, and return notes for the report. Raises: Stopped, NotLanded, CheckoutError.
 
-
-def begin(invocation: Invocation, steps: Steps, pull: Pull, plan: PullPlan) -> None:
-    """Rebase in the checkout itself. Raises: Stopped, NotLanded, CheckoutError."""
-    here = invocation.checkout
-    combine.protect_ignored(here, plan.local, plan.fetched)
-    given = {"base": plan.fetched.commit, "last": plan.cut, "record": f"{here.git_dir}/{operations.LAND_RECORD}"}
+    ``may_move_others``: the setting ``rebase.updateRefs`` applies.
+    """
+    record = f"{invocation.checkout.git_dir}/{operations.LAND_RECORD}"
+    given = {"base": plan.fetched.commit, "last": plan.cut, "record": record}
     given |= {"ref": pull.ref, "start": plan.local.commit, "agent": invocation.caller.agent}
-    done = _with_driver(here, steps).run(here.root, _BEGIN, **given)
-    _check_finished(invocation, pull, done)
+    given["options"] = "" if may_move_others else "-c rebase.updateRefs=false"
+    return _run(invocation, steps, pull._replace(local=plan.local), plan.fetched, _BEGIN, given)
 
 
 def own_start(invocation: Invocation, pull: Pull) -> str:
-    """Find the commit from which the stopped rebase began; '' if there is none that the caller may continue.
+    """Find the commit at which the stopped rebase began; '' if no rebase is unfinished.
 
-    Raises: NotLanded, if that rebase is for another base; CheckoutError.
+    Raises: NotLanded, if `land` may not go on with that rebase; CheckoutError.
     """
     here = invocation.checkout
-    record = operations.stopped_land(here.git_dir)
-    if record is None or not _may_continue(invocation, record.agent):
+    onto = operations.rebase_base(here.git_dir)
+    if not onto:
         return ""
-    if record.ref != pull.ref and git.commit_id(here.root, pull.ref) != operations.rebase_base(here.git_dir):
-        stopped = pull._replace(ref=record.ref)
-        fix = f"Finish it first: {_command(invocation, stopped)}\n  {_giving_up(invocation)}"
-        raise NotLanded(Reason.BUSY, f"its rebase on {repo_paths.show(stopped.name)} is unfinished", fix)
-    return record.start
+    _check_not_cut_off(invocation, pull)
+    base = git.commit_id(here.root, pull.ref)
+    if record := operations.stopped_land(here.git_dir):
+        if _may_continue(invocation, record.agent):
+            if record.ref != pull.ref and base != onto:
+                stopped = pull._replace(ref=record.ref)
+                fix = f"Finish it first: {command(invocation, stopped)}\n  {_giving_up(invocation)}"
+                raise NotLanded(Reason.BUSY, f"its rebase on {repo_paths.show(stopped.name)} is unfinished", fix)
+            return record.start
+    elif start := operations.plain_rebase_start(here.git_dir):
+        is_on_base = base and ancestry.contains(here.common_dir, base, onto)
+        if is_on_base and _may_continue(invocation, _starter(invocation)):
+            return start
+    going_on = f"GIT_EDITOR=true {invocation.typed('git')} rebase --continue"
+    fix = f"If you are meant to finish it, resolve and stage the files. Then: {going_on}\n  {_giving_up(invocation)}"
+    raise NotLanded(Reason.BUSY, "another rebase is unfinished here", fix)
+
+
+def _check_not_cut_off(invocation: Invocation, pull: Pull, output: Sequence[str] = ()) -> None:
+    if operations.is_rebase_cut_off(invocation.checkout.git_dir):
+        again = f"{invocation.typed('git')} rebase --abort && {command(invocation, pull)}"
+        fix = (
+            "Unless Git is still running, it was probably killed, and going on could skip a commit. "
+            f"Save any edits that you have made since, because this resets the files. Then start over: {again}"
+        )
+        raise NotLanded(Reason.BUSY, "a rebase is unfinished here, and has not stopped at a commit", fix, output=output)
+
+
+def _starter(invocation: Invocation) -> str:
+    """Name who has typed the unfinished ``git rebase``: the person, unless the hub has recorded an agent."""
+    git_dir = invocation.checkout.git_dir
+    key = operations.key(git_dir, operations.detached_at(git_dir))
+    with approval.applicant(invocation) as caller:
+        maker = makers.of(caller.history, "rebase", key) if caller.history else None
+    return maker.agent if maker and maker.agent else agent_names.person(invocation.caller.hub)
 
 
 def _may_continue(invocation: Invocation, starter: str) -> bool:
@@ -97,26 +131,29 @@ def check_resolved(invocation: Invocation, pull: Pull) -> None:
         paths = [marker.path for marker in markers]
         stopped = _at_conflict(invocation, pull, f"conflict markers are left in {places}", paths)
         stopped.fix += f'\n  If these lines belong in the file, stage it. Then: {_OVERRIDE}="why" '
-        stopped.fix += _command(invocation, pull)
+        stopped.fix += command(invocation, pull)
         raise stopped
-    unstaged = [path for path, state in _states(here).items() if state[1] != " "]
+    unstaged = [path for path, state in changed_files(here).items() if state[1] != " "]
     conflicts = left_markers.conflicts(here.root)
     if others := [path for path in unstaged if path not in conflicts]:
         detail = f"Git cannot go on with unstaged edits in {people.with_owners(invocation, here.root, others)}"
         fix = (
             "They had no conflict. If they are somebody else's, ask that they be put aside. If they are yours:\n"
-            f"    {_going_on(invocation, pull)}"
+            f"    {_going_on(invocation, pull, unstaged)}"
         )
         raise Stopped(Reason.UNCOMMITTED, detail, fix, paths=others)
     if unstaged:
         raise _at_conflict(invocation, pull, f"your resolution is not staged in {_names(unstaged)}", unstaged)
 
 
-def go_on(invocation: Invocation, steps: Steps, pull: Pull, start: str) -> None:
-    """Commit the staged resolution, and copy the remaining commits. Raises: Stopped, NotLanded, CheckoutError."""
+def go_on(invocation: Invocation, steps: Steps, pull: Pull) -> list[str]:
+    """Commit the staged resolution, copy the remaining commits, and return notes for the report.
+
+    ``pull`` has the branch as it was before the rebase. Raises: Stopped, NotLanded, CheckoutError.
+    """
     here = invocation.checkout
-    done = _with_driver(here, steps).run(here.root, _GO_ON, original=_misnamed_commit(here, start))
-    _check_finished(invocation, pull, done)
+    base = Branch(pull.name, operations.rebase_base(here.git_dir), "", "", pull.ref)
+    return _run(invocation, steps, pull, base, _GO_ON, {"original": _misnamed_commit(here, pull.local.commit)})
 
 
 def _misnamed_commit(here: Checkout, start: str) -> str:
@@ -132,55 +169,73 @@ def _misnamed_commit(here: Checkout, start: str) -> str:
     return stopped_at if is_repeated else ""
 
 
-def _with_driver(here: Checkout, steps: Steps) -> Steps:
-    from synapse_git.landing.stages import changelog_entries  # loads pygit2
+def _run(
+    invocation: Invocation, steps: Steps, pull: Pull, base: Branch, script: str, variables: Mapping[str, str]
+) -> list[str]:
+    """Run a script that rebases, with our changelog driver. Return notes, with the output of Git and its hooks."""
+    here = invocation.checkout
+    changelogs = [*filter(sharing.is_changelog, branches.changes(here, pull.local.commit, base.commit))]
+    kept = []
+    with ExitStack() as stack:
+        if changelogs:
+            from synapse_git.landing.stages import changelog_entries  # loads pygit2
 
-    changelogs = set(filter(sharing.is_changelog, git.output(here.root, "ls-files", "-z").split("\0")))
-    return steps.with_settings(changelog_entries.driver_settings(here, changelogs, steps.env, is_checked=False))
+            kept = changelog_entries.mergeable_by_commit(here, pull.local, base)
+            steps = stack.enter_context(changelog_entries.merging(here, steps, checked=kept, strict=changelogs))
+        done = steps.run(here.root, script, **variables)
+    _check_finished(invocation, pull, done)
+    notes = [f"kept the new entries of both in {repo_paths.show(path)}" for path in kept]
+    return notes + [f"| {line}" for line in done.errors if line.strip()]
 
 
 def _check_finished(invocation: Invocation, pull: Pull, done: Done) -> None:
     here = invocation.checkout
     if done.ok:
         return
-    if not os.path.exists(f"{here.git_dir}/{operations.LAND_RECORD}"):
-        raise NotLanded(Reason.GIT, "Git could not rebase it", "Mend that, then land again", output=done.errors)
-    if unmerged := [path for path, state in _states(here).items() if state in conflict_lines.UNMERGED]:
+    if not operations.is_rebasing(here.git_dir):
+        fix = "Nothing has changed. Mend that, then land again"
+        raise NotLanded(Reason.GIT, "Git could not rebase it", fix, output=done.errors)
+    _check_not_cut_off(invocation, pull, done.errors)
+    if unmerged := [path for path, state in changed_files(here).items() if state in conflict_lines.UNMERGED]:
         raise _at_conflict(invocation, pull, f"it has stopped at a conflict in {_names(unmerged)}", unmerged)
-    fix = f"Mend that, then repeat this, which goes on: {_command(invocation, pull)}\n  {_giving_up(invocation)}"
+    fix = f"Mend that, then repeat this, which goes on: {command(invocation, pull)}\n  {_giving_up(invocation)}"
     raise Stopped(Reason.GIT, "Git has stopped in the middle", fix, output=done.errors)
 
 
 def _at_conflict(invocation: Invocation, pull: Pull, detail: str, paths: Sequence[str]) -> Stopped:
-    states = _states(invocation.checkout)
+    states = changed_files(invocation.checkout)
+    unstaged = [path for path in left_markers.conflicts(invocation.checkout.root) if states.get(path, "  ")[1] != " "]
     lines = conflict_lines.of_files(invocation.checkout, {path: states.get(path, "") for path in paths})
     fix = (
         f"The side of HEAD has {repo_paths.show(pull.name)}, and the other side is your commit. "
         "Resolve the files. Then go on with this, which needs no `git commit` before it:\n"
-        f"    {_going_on(invocation, pull)}\n"
+        f"    {_going_on(invocation, pull, sorted({*paths, *unstaged}))}\n"
         f"  {_giving_up(invocation)}"
     )
     return Stopped(Reason.CONFLICT, detail, fix, paths=paths, output=lines)
 
 
-def _command(invocation: Invocation, pull: Pull) -> str:
-    return f"{_in_checkout(invocation, 'synapse-git')} land --rebase {texts.shell_operand(pull.name)}"
+def command(invocation: Invocation, pull: Pull) -> str:
+    """Spell the command that begins the rebase, and goes on with it."""
+    return f"{invocation.typed('synapse-git')} land --rebase {texts.shell_operand(pull.name)}"
 
 
-def _going_on(invocation: Invocation, pull: Pull) -> str:
-    return f"{_in_checkout(invocation, 'git')} add -u && {_command(invocation, pull)}"
+def _going_on(invocation: Invocation, pull: Pull, paths: Sequence[str]) -> str:
+    """Spell the line that stages ``paths`` and goes on. ``git add -u`` would also take back a submodule's update."""
+    here = invocation.checkout
+    states = changed_files(here)
+    if any(states.get(path) in _ONE_SIDED for path in paths):  # `git add` would fail after the user's `git rm`
+        stage = f"git -C {texts.shell(here.root)} update-index --add --remove -- {' '.join(map(texts.shell, paths))}"
+    else:
+        stage = f"{invocation.typed('git')} {uncommitted.add_arguments(paths)}"
+    return f"{stage} && {command(invocation, pull)}"
 
 
 def _giving_up(invocation: Invocation) -> str:
-    return f"To give up: {_in_checkout(invocation, 'git')} rebase --abort"
+    return f"To give up: {invocation.typed('git')} rebase --abort"
 
 
-def _in_checkout(invocation: Invocation, program: str) -> str:
-    """Begin a command that acts on the rebased checkout, wherever its reader is."""
-    return f"{program} -C {texts.shell(invocation.checkout.root)}" if invocation.is_elsewhere else program
-
-
-def _states(here: Checkout) -> dict[str, str]:
+def changed_files(here: Checkout) -> dict[str, str]:
     """Map each changed tracked file to its two letters in ``git status``."""
     options = ("--porcelain", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=dirty")
     states = {}

@@ -62,21 +62,17 @@ def _retry(git_dir: str, command: str, typed: str, pid: int) -> str:
 def rebase_key(git_dir: str) -> str:
     """What tells the rebase or bisection that is in progress from any other; '' if there is none."""
     began = operations.detached_at(git_dir)
-    return _key(git_dir, began) if began else ""
+    return operations.key(git_dir, began) if began else ""
 
 
 def open_merges(git_dir: str) -> dict[str, str]:
     """The merge, pick or revert that waits for its commit: its name, by a key like `rebase_key`."""
-    return {_key(git_dir, began): command for command, began in operations.open_merges(git_dir).items()}
+    return {operations.key(git_dir, began): command for command, began in operations.open_merges(git_dir).items()}
 
 
 def operation_keys(git_dir: str) -> set[str]:
     """The keys of all operations in progress."""
     return {rebase_key(git_dir), *open_merges(git_dir)} - {""}
-
-
-def _key(git_dir: str, began: float) -> str:
-    return f"{os.path.basename(git_dir).encode(errors='replace').decode()} {began}"
 
 
 def index_lags(git_dir: str) -> bool:

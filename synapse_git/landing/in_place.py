@@ -1,0 +1,95 @@
+"""Run ``land --rebase`` as ``git rebase`` in the caller's own worktree, or go on with one that has stopped.
+
+Start at `rebase`. Where Git's rebase would be in somebody's way, `upstream` does the work as a pull instead.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from synapse_git.isolation.environment import lock_files
+from synapse_git.landing.destinations import move_main
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Pull
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.model.steps import Steps
+from synapse_git.landing.stages import (
+    approval,
+    checks,
+    combine,
+    people,
+    pull_plan,
+    pull_report,
+    rebase_obstacles,
+    stacked_branches,
+    stopped_rebase,
+    submodules,
+)
+from synapse_git.landing.stages.pull_plan import PullPlan
+from synapse_git.repo import operations, refs
+
+
+def rebase(invocation: Invocation, pull: Pull, steps: Steps, outcome: Outcome) -> bool:
+    """Rebase, and describe the result in ``outcome``. False if a pull has to do the rest. Raises: Refused.
+
+    The caller has locked the checkout against landings.
+    """
+    here = invocation.checkout
+    with pull_report.failures_in(outcome):
+        if start := stopped_rebase.own_start(invocation, pull):
+            _go_on(invocation, pull, start, steps, outcome)  # the base may have moved since, so another rebase follows
+        move_main.wait_for_commit(here.root)
+        if not rebase_obstacles.is_linked(here) or rebase_obstacles.in_checkout(invocation):
+            return False
+        local = branches.current(here, pull.local.name)
+        checks.check_checkout(invocation, local)
+        with approval.applicant(invocation) as caller:
+            plan = pull_plan.make(here, pull._replace(local=local), caller)
+            question = plan and pull_plan.question(here, plan, caller)
+        if plan and rebase_obstacles.claimed(invocation, plan):
+            return False
+        pull_report.describe(invocation, pull, plan, outcome, is_in_place=True)
+        if plan:
+            combine.protect_ignored(here, local, plan.fetched)
+            if question:
+                approval.require_for_pull(invocation, question.reason, question.ids)
+            _begin(invocation, pull, plan, steps, outcome)
+    outcome.notes += pull_report.on_withdrawn(here, pull, outcome)
+    return True
+
+
+def _begin(invocation: Invocation, pull: Pull, plan: PullPlan, steps: Steps, outcome: Outcome) -> None:
+    if not plan.local.is_checked_out_at(plan.local.commit):
+        raise NotLanded(Reason.BUSY, "it has changed meanwhile", "Repeat the command")
+    dropped = pull_report.dropped(invocation.checkout, plan)
+    if note := stacked_branches.why_they_stay(invocation, plan):
+        outcome.notes.append(note)
+    outcome.notes += stopped_rebase.begin(invocation, steps, pull, plan, may_move_others=not note)
+    _finish(invocation, plan.local.commit, plan, steps, outcome)
+    pull_report.announce_dropped(invocation, plan, dropped)
+
+
+def _go_on(invocation: Invocation, pull: Pull, start: str, steps: Steps, outcome: Outcome) -> None:
+    """Finish the stopped rebase of the commit ``start``."""
+    here = invocation.checkout
+    stopped_rebase.check_resolved(invocation, pull)
+    outcome.commits = pull_report.incoming(here, start, operations.rebase_base(here.git_dir))
+    before = pull._replace(local=pull.local._replace(commit=start))
+    plan = None
+    # The plan only tells which push must follow. If the user began a rebase that we would refuse, none is advised.
+    with suppress(NotLanded), approval.applicant(invocation) as caller:
+        plan = pull_plan.make(here, before, caller)
+    outcome.notes += stopped_rebase.go_on(invocation, steps, before)
+    _finish(invocation, start, plan, steps, outcome)
+
+
+def _finish(invocation: Invocation, start: str, plan: PullPlan | None, steps: Steps, outcome: Outcome) -> None:
+    """Update the submodules and report the rebase, which has moved HEAD away from ``start``."""
+    here = invocation.checkout
+    outcome.status, outcome.commit = Status.LANDED, refs.head(here.git_dir)
+    people.record_changes(invocation, here.root)
+    outcome.notes += submodules.follow(here, steps, here.root, start)
+    if note := lock_files.note_after_pull(here.root, branches.changes(here, start, outcome.commit)):
+        outcome.notes.append(note)
+    outcome.notes += pull_report.on_pushing(invocation, plan)

@@ -1,0 +1,129 @@
+"""Describe a pull or a rebase in its outcome: what comes in, what is left out, and what has failed."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+
+from synapse_git.base import files, repo_paths, texts
+from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Pull
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason, Status
+from synapse_git.landing.stages import combine, people, pull_plan, stopped_rebase
+from synapse_git.landing.stages.combine import Method
+from synapse_git.landing.stages.pull_plan import PullPlan
+from synapse_git.merging.inherited_commits import UnmergedCommit
+from synapse_git.repo import ancestry, commit_lists
+from synapse_git.repo.checkout import Checkout
+
+_FRESH_FETCH_S = 60.0
+
+
+@contextmanager
+def failures_in(outcome: Outcome) -> Iterator[None]:
+    """Catch the failure of the block, and store it in ``outcome``."""
+    try:
+        yield
+    except NotLanded as failure:
+        outcome.failure = failure
+    except CheckoutError as error:
+        outcome.failure = NotLanded(Reason.GIT, texts.said(error, most=None))
+    except OSError as error:
+        detail = f"a file operation has failed: {error.strerror}"
+        outcome.failure = NotLanded(Reason.GIT, detail, "Is the disk full? Mend that, then land again")
+    if outcome.failure:
+        outcome.status = Status.FAILED
+        if not isinstance(outcome.failure, stopped_rebase.Stopped):  # the notes of a stopped rebase still hold
+            outcome.notes, outcome.commits = [], ()
+
+
+def describe(
+    invocation: Invocation, pull: Pull, plan: PullPlan | None, outcome: Outcome, *, is_in_place: bool = False
+) -> None:
+    """Say what ``plan`` does. This replaces the notes of an earlier attempt, but not those of a finished rebase."""
+    here = invocation.checkout
+    has_gone_on = outcome.status is Status.LANDED
+    if not has_gone_on:
+        outcome.notes, outcome.commits = [], ()
+    if plan is None:
+        if not has_gone_on:
+            _report_nothing_new(here, pull, outcome)
+        return
+    if pull.is_rebase:
+        outcome.commits = [*incoming(here, plan.local.commit, plan.fetched.commit), *outcome.commits]
+        warning = combine.merge_warning(here, plan.local, plan.fetched, plan.base)
+        if warning and not (is_in_place and pull_plan.is_on(here, "rebase.rebaseMerges")):
+            outcome.notes.append(f"like git rebase, this leaves out merges{warning}")
+    else:
+        outcome.notes.append(_describe_pull(here, plan))
+    if plan.skips_merged:
+        outcome.notes.append(f"its commits up to {plan.base[:10]} are merged already, so they are left out")
+    if names := dropped(here, plan):
+        outcome.notes.append(f"like git pull, this drops what a forced push has removed: {names}")
+
+
+def incoming(here: Checkout, local: str, base: str) -> list[UnmergedCommit]:
+    """List the commits that ``base`` has and ``local`` lacks, newest first."""
+    commits = commit_lists.describe(here.root, f"{local}..{base}")
+    return [UnmergedCommit(commit.id, commit.parents, commit.authored, commit.subject) for commit in commits]
+
+
+def on_pushing(invocation: Invocation, plan: PullPlan | None) -> list[str]:
+    """Advise the forced push, if the rebase has rewritten pushed commits."""
+    if not plan or not plan.push:
+        return []
+    return [f"this has rewritten pushed commits. To update the remote branch: {invocation.typed('git')} {plan.push}"]
+
+
+def on_withdrawn(here: Checkout, pull: Pull, outcome: Outcome) -> list[str]:
+    """Name what a forced push has removed, if a merge or a failed pull has left it on the branch."""
+    if isinstance(outcome.failure, stopped_rebase.Stopped):
+        return []
+    with suppress(CheckoutError):
+        # After a merge, Git finds no fork point. So ask about the branch as it was before the pull.
+        withdrawn = pull_plan.withdrawn_commits(here, pull.local, pull.ref)
+        if withdrawn and ancestry.contains(
+            here.common_dir, branches.tip(here.common_dir, pull.local.name), withdrawn[0]
+        ):
+            removal = f"a forced push has removed {_short_ids(withdrawn)} from {repo_paths.show(pull.name)}"
+            return [f"warning: {removal}. A push of {pull.local.shown} would publish that again"]
+    return []
+
+
+def dropped(here: Checkout, plan: PullPlan) -> str:
+    """Name the commits that the rebase leaves out because a forced push has removed them; '' for none."""
+    return _short_ids(pull_plan.withdrawn_commits(here, plan.local, plan.fetched.ref)) if plan.drops_commits else ""
+
+
+def announce_dropped(invocation: Invocation, plan: PullPlan, names: str) -> None:
+    """Tell the checkout's agents what was `dropped`, since a colleague's forced push may have removed it by mistake."""
+    if not names:
+        return
+    text = (
+        f"A pull has dropped {names} from {plan.local.shown}\n"
+        f"A forced push had removed that from {plan.fetched.shown}. If work of yours is missing, tell the user."
+    )
+    with suppress(SynapseError):  # it has landed, whatever fails now
+        people.tell(invocation, people.people_in(invocation, plan.local.root), text)
+
+
+def _report_nothing_new(here: Checkout, pull: Pull, outcome: Outcome) -> None:
+    outcome.status = Status.ALREADY
+    if pull.is_fetched and files.written_at(f"{here.git_dir}/FETCH_HEAD") < time.time() - _FRESH_FETCH_S:
+        outcome.notes.append("that goes by the last fetch. For newer commits, run this first: git fetch")
+
+
+def _describe_pull(here: Checkout, plan: PullPlan) -> str:
+    commits = texts.count(branches.count(here, f"{plan.local.commit}..{plan.fetched.commit}"), "new commit")
+    if plan.method is Method.REBASE:
+        return f"{commits}, with those of {plan.local.shown} rebased on top. Nothing is tested or pushed"
+    if plan.method:
+        return f"{commits}, by a merge. Nothing is tested or pushed"
+    return f"{commits}, by a fast-forward"
+
+
+def _short_ids(commits: Sequence[str]) -> str:
+    return texts.few([commit[:10] for commit in commits])

@@ -1,0 +1,72 @@
+"""Find what keeps ``land --rebase`` from running Git's rebase in the checkout itself.
+
+Each obstacle is a clause that can follow "because", or '' if there is none. Functions may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+from synapse_git.agents import agent_names
+from synapse_git.agents.known_actors import Activity
+from synapse_git.base import repo_paths, texts
+from synapse_git.client.hub_actors import HubActors
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Pull
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.stages import claims, people, pull_plan, stopped_rebase
+from synapse_git.landing.stages.pull_plan import PullPlan
+from synapse_git.repo import commit_logs
+from synapse_git.repo.checkout import Checkout
+
+
+def is_linked(here: Checkout) -> bool:
+    """Is this a linked worktree? In the main checkout, a stopped rebase would block everybody."""
+    return here.git_dir != here.common_dir
+
+
+def in_checkout(invocation: Invocation) -> str:
+    """Find another agent or an uncommitted change."""
+    return _other_agent(invocation) or _edits(invocation.checkout)
+
+
+def claimed(invocation: Invocation, plan: PullPlan) -> str:
+    """Find a claim for which our Git hook would refuse one of the rebased commits."""
+    here = invocation.checkout
+    own = set(commit_logs.paths(here.common_dir, f"{plan.base}..{plan.local.commit}"))
+    merged = own.intersection(branches.changes(here, plan.base, plan.fetched.commit))
+    held = claims.against_rebase(invocation, sorted(own), sorted(merged))
+    return f"of a claim: {texts.conflict(invocation.reporter.spelled(held)[0])}" if held else ""
+
+
+def advice_at_conflict(invocation: Invocation, pull: Pull, plan: PullPlan) -> str:
+    """Say how to get at a conflict that a pull has met in its temporary worktree."""
+    here = invocation.checkout
+    if is_linked(here):
+        command = stopped_rebase.command(invocation, pull)
+    else:
+        command = f"{invocation.typed('git')} {plan.git_arguments}"
+    in_a_copy = f"Resolve that in a worktree:  {pull_plan.in_a_worktree(here, plan, plan.git_arguments)}"
+    if why := _other_agent(invocation) or claimed(invocation, plan):
+        return f"Nothing has changed, because {why}. {in_a_copy}\n  Or wait, and then resolve it here: {command}"
+    if why := _edits(here):
+        after_commit = f"Nothing has changed, because {why}. If they are yours, commit them. Then resolve it: {command}"
+        return after_commit if is_linked(here) else f"{after_commit}\n  Otherwise: {in_a_copy}"
+    return f"Nothing has changed. To stop at the conflict and resolve it: {command}"
+
+
+def _other_agent(invocation: Invocation) -> str:
+    """Find an agent that works here. An idle one counts only if it has claims or new files."""
+    root, caller = invocation.checkout.root, invocation.caller
+    others = [name for name in people.people_in(invocation, root) if not agent_names.related(name, caller.agent)]
+    if not others:
+        return ""
+    actors = HubActors(caller.hub)
+    if working := [name for name in others if actors.activity(name) is not Activity.IDLE]:
+        return f"{texts.said(working[0])} is working here"
+    if holders := people.with_work(invocation, root, others):
+        return f"{texts.said(holders[0])} has claims or new files here"
+    return ""
+
+
+def _edits(here: Checkout) -> str:
+    edited = stopped_rebase.changed_files(here)
+    return f"of uncommitted edits in {texts.few([*map(repo_paths.show, edited)], 10)}" if edited else ""

@@ -1,0 +1,44 @@
+"""Decide whether a rebase may move the branches below its own, as Git does with ``rebase.updateRefs``."""
+
+from __future__ import annotations
+
+from synapse_git.base import texts
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.landing.model.invocation import Invocation
+from synapse_git.landing.stages import approval, permission, pull_plan
+from synapse_git.landing.stages.pull_plan import PullPlan
+from synapse_git.repo import commit_lists, mainlines
+from synapse_git.repo.checkout import Checkout
+
+
+def why_they_stay(invocation: Invocation, plan: PullPlan) -> str:
+    """Return a note if the setting must be off for a rebase in place; '' otherwise. Raises: CheckoutError."""
+    here = invocation.checkout
+    moved = _moved_by_git(here, plan)
+    for branch in moved:
+        if mainlines.read(here.common_dir).is_long_lived(branch.name) or mainlines.is_permanent(branch.name):
+            return _note(moved, f"{branch.shown} is a long-lived branch")
+        with approval.applicant(invocation) as caller:
+            if authors := permission.other_authors(caller, [branch.commit]):
+                return _note(moved, f"{branch.shown} has a commit of {texts.said(authors[0])}")
+    return ""
+
+
+def on_pull(here: Checkout, plan: PullPlan) -> list[str]:
+    """Name the branches that Git would have moved, and that a pull leaves behind. Raises: CheckoutError."""
+    moved = _moved_by_git(here, plan)
+    return [_note(moved, "Git did not rebase in this checkout itself")] if moved else []
+
+
+def _moved_by_git(here: Checkout, plan: PullPlan) -> list[Branch]:
+    """List the branches at the rebased commits. Git leaves those alone that are checked out."""
+    if not pull_plan.is_on(here, "rebase.updateRefs"):
+        return []
+    rebased = set(commit_lists.ids(here.root, plan.local.commit, f"^{plan.cut}"))
+    return [branch for branch in branches.read(here).values() if branch.commit in rebased and not branch.root]
+
+
+def _note(moved: list[Branch], why: str) -> str:
+    names = texts.few([branch.shown for branch in moved])
+    return f"rebase.updateRefs is not applied, because {why}. Left at the old commits: {names}"
