@@ -30,7 +30,7 @@ def is_at(root: str) -> bool:
 
 
 def has_generated_name(root: str) -> bool:
-    """Is the folder named like a temporary worktree? Releases before 0.17.0 did not mark theirs."""
+    """Is the folder named like a temporary worktree? Releases before 0.16.1 did not mark theirs."""
     return bool(_GENERATED_NAME.fullmatch(os.path.basename(root)))
 
 
