@@ -22,7 +22,8 @@ def merged(base, ours, theirs):
         ("* A\n", "* A\n* B\n", "* A\n* B\n"),
         ("- A\n", "## 1.1\n\n- B\n", None),
         ("### New\n\n- A\n\n", "### New\n\n- B\n\n", "### New\n\n- A\n- B\n\n"),
-        ("2.0\n---\n\nSoon\n\n-   A\n", "2.0\n---\n\nSoon\n\n-   B\n", "2.0\n---\n\nSoon\n\n-   A\n-   B\n"),
+        ("New\n---\n\nSoon\n\n-   A\n", "New\n---\n\nSoon\n\n-   B\n", "New\n---\n\nSoon\n\n-   A\n-   B\n"),
+        ("2.0\n---\n\nSoon\n\n-   A\n", "2.0\n---\n\nSoon\n\n-   B\n", None),
         ("### New\n\n- A\n\n", "### Fixed\n\n- B\n\n", None),
         ("### New\n\n- A\n\n", "### New\n\n- B\n\n### Fixed\n\n", None),
         ("- A\n", "- B\n\nVersion 1.1\n-----------\n\n", None),
@@ -95,6 +96,17 @@ def test_branches_that_add_entries_all_land_as_predicted(project):
     assert (project.root / "NEWS.md").read_text() == TOP + "- Alpha\n- Beta\n" + REST
     assert project.sh("git log -2 --format=%s") == "typo\nb"
     assert project.at("heading") == before
+
+
+def test_a_branch_that_adds_a_section_lands_commit_by_commit(project):
+    (project.root / "NEWS.md").write_text(TOP + "## 1.0\n\n- First\n")
+    project.commit("true")
+    one = project.branch("one", add_entry("### Aded\n\n- Crt\n"))
+    project.sh("sed 's/Aded/Added/; s/Crt/Cart/' NEWS.md >new; mv new NEWS.md; git commit -qam typos", one)
+    project.commit(add_entry("### Fixed\n\n- Till\n"))
+    assert project.outcome("one")["status"] == "landed"
+    sections = "### Fixed\n\n- Till\n\n### Added\n\n- Cart\n\n"
+    assert (project.root / "NEWS.md").read_text() == TOP + sections + "## 1.0\n\n- First\n"
 
 
 def test_a_merge_keeps_both_entries_and_names_only_the_other_conflict(project):
