@@ -32,7 +32,7 @@ def test_both_are_told_once_of_each_file(box, agents):
     assert "near, line 10: both change" in later and "\n    10|ana\n" in later
     assert later.endswith("resolve this when you update your branch.") and "user" not in later
     earlier = ana.edit("near", "line 1\n", "one\ntwo\n").told
-    assert "near, line 11." in earlier and earlier.endswith("You need not do anything.")
+    assert "near, line 11." in earlier and earlier.endswith("whoever merges second resolves it.")
     assert len(earlier.removeprefix("Your edit was made.\n").splitlines()) == 1
     assert "far" not in later + earlier
     assert ana.edit("near", "ana\n", "again\n").told == ben.run("true").told == ""
@@ -55,9 +55,32 @@ def test_a_scripts_conflict_is_told_at_once_and_again_at_its_commit_and_push(box
     box.done("synapse-git", "hub", "start")
     assert ben.run("git add near").told == ""
     reminder = ben.run("git commit -qm ben").told
-    assert "near, line 31" in reminder and "31|ana" not in reminder
+    assert "near, line 31" in reminder and "31|ana" not in reminder and "\n" not in reminder
     assert "near, line 31" in ben.run("git init -q --bare ../remote; git push -q ../remote HEAD").told
     assert "near: one deletes it" in ben.run("git rm -q near").told
+
+
+def test_moved_lines_more_hunks_and_a_removed_worktree_are_no_news(box, agents):
+    ana, ben = agents
+    ana.edit("near", "line 20\n", "ana\n")
+    ana.edit("near", "line 10\n", "ana\n")
+    ana.run("git commit -qam ana")
+    assert "20|ana" in ben.edit("near", "line 20\n", "ben\n").told
+    assert ben.edit("near", "line 1\n", "one\ntwo\n").told == ben.edit("near", "line 10\n", "ben\n").told == ""
+    ben.heard()
+    ana.end_session()
+    box.done("git", "worktree", "remove", "../ana")
+    assert "conflict" not in ben.heard_by_next_call() + ben.heard_by_next_call()
+    assert "will conflict with branch ana in near, lines 11, 21" in ben.run("git commit -qam ben").told
+
+
+def test_a_commit_brings_the_details_of_only_the_new_file(agents):
+    ana, ben = agents
+    ana.run("echo ana >>near; echo ana >>far; git commit -qam ana")
+    assert "near, line 31: both" in ben.append("near", "ben").told
+    told = ben.run("echo ben >>far; git commit -qam ben").told
+    assert "far, line 31: both" in told and told.count("31|ana") == 1
+    assert told.count("near, line") == 1 and "near, line 31" in told.splitlines()[-1]
 
 
 def test_uncommitted_edits_on_main_are_not_called_the_branch(box, repo):
