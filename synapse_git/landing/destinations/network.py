@@ -21,6 +21,7 @@ from synapse_git.repo import git
 from synapse_git.repo.remotes import RemoteBranch
 
 _FETCH_TIMEOUT_S = 120.0
+_FETCH_ATTEMPTS = 3
 # A pre-push hook may run a test suite.
 _PUSH_TIMEOUT_S = 900.0
 _KILL_AFTER_S = 2.0
@@ -73,7 +74,13 @@ class Network:
 
     def fetch(self, directory: str, branch: RemoteBranch) -> Done:
         """Update its remote-tracking ref, also in a single-branch clone. Fails if the remote has no such branch."""
-        return self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}:{branch.ref}")
+        for _ in range(_FETCH_ATTEMPTS):
+            before = git.commit_id(directory, branch.ref)
+            done = self._fetch(directory, branch.remote, f"+refs/heads/{branch.name}:{branch.ref}")
+            # Worktrees share this ref. If a fetch in another one moves it during our download, Git fails to update it.
+            if done.ok or git.commit_id(directory, branch.ref) == before:
+                break
+        return done
 
     def forget(self, directory: str, branch: RemoteBranch) -> Done:
         """Delete the remote-tracking ref of a branch that the remote no longer has."""
