@@ -1,4 +1,4 @@
-"""Check a push for commits that it would drop, and for files that others have claimed."""
+"""Check a push for half of a rebase, for commits that it would drop, and for files that others have claimed."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import hub_process, texts
-from synapse_git.repo import commit_lists, git, guard_settings, lfs
+from synapse_git.repo import commit_lists, git, guard_settings, lfs, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import Changed
@@ -53,6 +53,7 @@ class PushCheck:
         policy = guard_settings.of(here)
         leaving, known = _pushed(call.lines)
         if known and not overrides.reason(call.env):
+            self._check_stopped_rebase(call, here)
             self._check_forced(call, here)
         self._note_pusher(call, here)
         if policy.pre_push == "off" or not leaving or not (here.tree() or here.namespace()):
@@ -111,6 +112,24 @@ class PushCheck:
                 if makers.isdisjoint(map(session_of, holders)):
                     harmless.add(path)
         return [path for path in paths if path not in harmless]
+
+    def _check_stopped_rebase(self, call: HookCall, here: Checkout) -> None:
+        """Refuse an agent's push of HEAD while a rebase has stopped. Raises: Denied.
+
+        In ``git rebase main | tail && git push origin HEAD:main``, the pipe hides the conflict from ``&&``.
+        HEAD then has only the commits that were copied before the conflict.
+        """
+        if not operations.is_rebasing(here.git_dir):
+            return
+        author = authors.of_git_hook(call, here, self._guard.sessions.env)
+        updates = (line.rsplit(" ", 3) for line in call.lines.splitlines())
+        unnamed_commits = [commit for source, commit, _, _ in updates if not source.startswith("refs/")]
+        if author.person or refs.head(here.git_dir) not in unnamed_commits or running_command.is_run_by_rebase(call):
+            return
+        reason = "this push was stopped: a rebase is unfinished here, so HEAD may have only a part of the branch."
+        ways = ("Finish the rebase, test, and push again. To see where it has stopped:  git status",)
+        with self._log.refusals(author.name, here, Action.PUSH):
+            raise Denied(Explanation(reason, ways))
 
     def _check_forced(self, call: HookCall, here: Checkout) -> None:
         """Judge an agent's push by the remote's real branches, however it was typed. Raises: Denied."""

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from synapse_git.agents import running_calls
 from synapse_git.base import processes
+from synapse_hub.guard.shell.files.programs import git_verb
 from synapse_hub.guard.shell.git.git_command import git_step
 from synapse_hub.guard.shell.model.command import Command, Word
 from synapse_hub.guard.shell.model.effects import Step
@@ -13,3 +15,9 @@ def step(call: HookCall) -> Step:
     """Parse the command line of the hook's Git process."""
     words: list[Word] = [word for word in processes.command_line(call.pid) if word]
     return git_step(Command(words, call.directory))
+
+
+def is_run_by_rebase(call: HookCall) -> bool:
+    """Has a rebase that is still running started the hook's Git process, as ``git rebase --exec`` does?"""
+    lines, _ = running_calls.command_lines(call.pid, agent_pid=0)
+    return any(git_verb(Command([*line], call.directory)) == "rebase" for line in lines)

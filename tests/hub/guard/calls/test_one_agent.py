@@ -134,6 +134,7 @@ def test_the_branch_of_the_only_clone_is_pushed_without_a_question(box, agent):
     sh(box, "git checkout -q src")
     agent.run("synapse-git land --pr")
     sh(box, "git switch -qc staging")
+    agent.heard_by_next_call()  # it hears of the switch
     assert "long-lived" in agent.dry_run("synapse-git land --pr --into main").question
 
 

@@ -26,16 +26,18 @@ from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.rules.commands import own_commands, resolve
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched
-from synapse_hub.guard.shell.model.effects import Effect, Lands, MovesHead, Removes, Step
+from synapse_hub.guard.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
 from synapse_hub.guard.shell.parser import TooComplex
 from synapse_hub.guard.work.git_operation import rebase_key
 
 _MAX_STORED = 10_000
 _KIND = "session-branch-1"
 _MAY_CHANGE_DIRECTORY = re.compile(r"\b(cd|pushd|popd)\b")
-# Other command lines neither switch nor commit, so they are not parsed.
+# Other command lines neither switch, commit nor push, so they are not parsed.
 _MAY_USE_GIT = re.compile(r"\b(git|gh|glab)\b")
-_REPEAT = "If the commit belongs there, run the call again."
+# A refspec such as `HEAD:main` or `+@`. A word that only the shell knows is "?", and often the current branch's name.
+_FROM_HEAD = re.compile(r"\+?(HEAD|@|\?)($|[:~^])")
+_REPEAT = "If that is the right branch, run the call again."
 
 
 class Whereabouts:
@@ -70,13 +72,13 @@ class Whereabouts:
         """Queue a notice of what has changed between two calls.
 
         Raises:
-            Denied: once, if the call would commit on another branch than the agent knows.
+            Denied: once, if the call would commit on, rebase or push another branch than the agent knows.
         """
         with suppress(CheckoutError, TooComplex):  # the call's other checks must still run
             if run.home:
                 self._compare_checkout(run, run.home.outer)
                 self._compare_branch(run, run.home)
-            for here in _commit_places(run):
+            for here in _places_using_branch(run):
                 self._compare_branch(run, here)
                 self._refuse_if_switched(run.agent, here)
 
@@ -112,7 +114,7 @@ class Whereabouts:
         else:
             text = f"{repo_paths.show(left)} is no longer a worktree. Git acts on {place}."
             is_still_inside = repo_paths.covers(left, event.directory)
-            if is_still_inside and event.moment is Moment.BEFORE and _commit_places(run):
+            if is_still_inside and event.moment is Moment.BEFORE and _places_using_branch(run):
                 raise Denied(Explanation(text, (_REPEAT,)))
             notices.add(run.agent, f"synapse-git: {text}")
 
@@ -190,15 +192,26 @@ def _may_change_branch(effect: Effect) -> bool:
     return False
 
 
-def _commit_places(run: HookRun) -> list[Checkout]:
-    """List the checkouts in which the call commits, unless it has chosen their branch first."""
+def _places_using_branch(run: HookRun) -> list[Checkout]:
+    """List the checkouts whose current branch the call changes or publishes, unless it has chosen that branch first."""
     places, switched = [], []
     for step, here in _git_steps(run):
         if any(map(_chooses_branch, step.effects)):
             switched.append(here)
-        elif here and here not in switched and step.name in ("git commit", own_commands.COMMIT):
+        elif here and here not in switched and _uses_current_branch(step):
             places.append(here)
     return places
+
+
+def _uses_current_branch(step: Step) -> bool:
+    """Does the step commit on, land, rebase or push whichever branch is checked out?"""
+    for effect in step.effects:
+        match effect:
+            case Lands():
+                return effect.rebase or not (effect.names or effect.everything)
+            case Pushes():
+                return not effect.refspecs or any(map(_FROM_HEAD.match, effect.refspecs))
+    return step.name in ("git commit", own_commands.COMMIT)
 
 
 def _has_chosen_branch(run: HookRun, home: Checkout) -> bool:

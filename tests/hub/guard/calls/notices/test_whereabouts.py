@@ -26,6 +26,30 @@ def test_a_commit_is_refused_once_after_a_switch_that_the_agent_has_not_heard_of
 
 
 @pytest.mark.parametrize(
+    "call",
+    [
+        "git push",
+        "git push origin HEAD:main",
+        "git push -u origin @",
+        "synapse-git land --pr",
+        "synapse-git land --rebase main",
+    ],
+)
+def test_a_push_or_rebase_of_head_is_refused_once_after_an_unheard_switch(box, repo, call):
+    agent = SimulatedAgent.started(box, repo)
+    sh(box, repo, "git switch -q side")
+    assert "is on side now, not on main any more" in agent.dry_run(call).refusal
+    assert not agent.dry_run(call).refusal
+
+
+@pytest.mark.parametrize("call", ["git push origin main", "git push --tags", "git switch -q main && git push"])
+def test_a_push_that_names_its_branch_goes_on_after_a_switch(box, repo, call):
+    agent = SimulatedAgent.started(box, repo)
+    sh(box, repo, "git switch -q side")
+    assert not agent.dry_run(call).refusal
+
+
+@pytest.mark.parametrize(
     "call", ["make test", "git commit -m 'Mend the checkout page' && make", "git checkout src/a.py && make"]
 )
 def test_a_switch_during_the_agents_own_command_is_told_and_then_stops_no_commit(box, repo, call):
