@@ -25,6 +25,12 @@ def work(root: str, leftovers: Mapping[str, int]) -> list[str]:
     return [one.path for one in worktree_changes.find(root) if one.mode is not None or is_work(one.path)]
 
 
+def untracked(root: str, paths: Collection[str]) -> list[str]:
+    """Select the ``paths`` that neither the index nor HEAD has."""
+    tracked = set(git.output(root, "ls-files", "-z", "--with-tree=HEAD").split("\0"))
+    return [path for path in paths if path not in tracked]
+
+
 def untracked_until(root: str, moment: float) -> dict[str, int]:
     """The untracked files that were last changed before ``moment``, each with its modification time in ns."""
     found = {}

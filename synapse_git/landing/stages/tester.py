@@ -17,7 +17,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import Invocation, Progress
 from synapse_git.landing.model.outcome import NotLanded, Outcome, Reason
 from synapse_git.landing.model.steps import Steps, last_lines
-from synapse_git.landing.stages import combine, own_sources, remarks, submodules
+from synapse_git.landing.stages import checks, combine, own_sources, remarks, submodules
 from synapse_git.repo import checkout, refs, settings
 
 # Tests go on for this long at most after `land` was killed.
@@ -156,15 +156,16 @@ class Tester:
         doubtful = [path for path in uncommitted_files.work(branch.root, {}) if path not in known]
         if not doubtful:
             return
-        fix = "Commit, remove or ignore that, then land again"
         rewritten = set(uncommitted_files.work(branch.root, earlier))
         if saved := [path for path in doubtful if path not in rewritten]:
             detail = f"its worktree has uncommitted work: {_listed(saved)}"
+            fix = "\n  ".join(checks.ways_to_clear(self._invocation, branch.root, saved))
             raise NotLanded(Reason.UNCOMMITTED, detail, fix, paths=saved)
         run = self._run_in_copy(branch, combined, f"again in a copy, since {_listed(doubtful)} changed meanwhile")
         saved = sorted(set(doubtful).difference(run.written))
         if saved and not run.result.is_green:
             detail = f"the tests fail without what was saved while they ran: {_listed(saved)}"
+            fix = "The branch must pass its tests without uncommitted files. Mend that, then land again"
             raise NotLanded(Reason.UNCOMMITTED, detail, fix, paths=saved, output=run.result.output)
 
     def _run_in_worktree(self, branch: Branch, subject: str) -> _Result:

@@ -26,6 +26,19 @@ def writers(box):
     return {one["writer"] for one in box.synapse("diff", "--json").json()["writers"]}
 
 
+@pytest.mark.parametrize("removal", ["true", "rm src/b.py", "git rm -q src/b.py"])
+def test_the_advised_stash_names_its_files(box, repo, claude, removal):
+    evening = claude("evening")
+    evening.append("src/a.py")
+    evening.run(removal)
+    evening.exit()
+    morning = claude("morning")
+    asked = morning.dry_run("git reset --hard").reason
+    box.write("notes.md")
+    morning.run(asked.partition("which needs no yes:  ")[2].splitlines()[0])
+    assert box.done("git", "status", "--porcelain").splitlines() == ["?? notes.md"]
+
+
 def test_it_keeps_its_name_and_task(box, morning):
     morning.append("src/b.py")
     assert writers(box) == {"claude-1", "claude-2"}
