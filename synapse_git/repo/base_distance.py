@@ -10,22 +10,28 @@ from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.mainlines import Mainline, Mainlines
 
+_MAX_PUSHES = 2000
+
 
 class BaseDistance(NamedTuple):
     """``remote``: the one from which ``base`` is fetched, '' for a local base. ``behind``: in commits.
 
     ``may_rebase``: the base is certain, no commit of the branch is pushed or on another branch, and no old version
-    was chosen on purpose.
+    was chosen on purpose. ``may_update``: the same, but the commits are pushed, only to the branch's own remote branch.
+    ``is_base_unpushed``: ``base`` is a local branch such as main, and has commits that its remote branch lacks.
     """
 
     base: Ref
     remote: str
     behind: int
     may_rebase: bool
+    may_update: bool
+    is_base_unpushed: bool
 
     def describe(self) -> str:
         """Such as ``3 commits behind origin/main``."""
-        return f"{texts.count(self.behind, 'commit')} behind {texts.said(self.base.short)}"
+        text = f"{texts.count(self.behind, 'commit')} behind {texts.said(self.base.short)}"
+        return f"{text}, which has unpushed commits" if self.is_base_unpushed else text
 
     def rebase_arguments(self) -> str:
         """Spell the arguments of `synapse-git` that update the branch."""
@@ -56,23 +62,23 @@ def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDis
     behind = commit_lists.count(common_dir, f"{tip}..{base.commit}")
     is_certain = not lines.of_ref(ref) if parents else found.is_clear
     is_pinned = behind > 0 and _is_pinned(known, line, ref, tip)
-    is_shared = _is_pushed(known, base, branch, tip) or _is_stacked(lines, line, base, branch, tip)
-    may_rebase = is_certain and not is_pinned and not is_shared
+    is_movable = is_certain and not is_pinned and not _is_stacked(lines, line, base, branch, tip)
+    is_pushed = _is_pushed(known, base, branch, tip)
+    may_rebase = is_movable and not is_pushed
+    may_update = is_movable and is_pushed and _is_own_push(lines, base, branch, tip)
+    is_base_unpushed = base == line.local and not ancestry.contains(common_dir, line.published.commit, base.commit)
     remote = lines.remote_branch(base.name)
-    return BaseDistance(base, remote.remote if remote else "", behind, may_rebase)
+    return BaseDistance(base, remote.remote if remote else "", behind, may_rebase, may_update, is_base_unpushed)
 
 
-def for_finishing(git_dir: str, distance: BaseDistance) -> BaseDistance:
-    """Choose the fetched base instead of the local one, if HEAD has none of the local one's unpushed commits.
+def without_unpushed(git_dir: str, distance: BaseDistance) -> BaseDistance:
+    """Choose the fetched base, if a rebase on the local one would bring in commits that are not pushed.
 
-    A push may follow the rebase, and would publish those commits. Raises: CheckoutError.
+    Those are often the person's unfinished work, and the branch's next push would publish them. Raises: CheckoutError.
     """
-    fetched = measure(git_dir, fetched=True) if distance.behind and not distance.remote else None
-    if fetched is None:
-        return distance
-    unpushed = commit_lists.count(refs.common_dir(git_dir), f"{fetched.base.commit}..{distance.base.commit}")
-    lacks_all = distance.behind - fetched.behind == unpushed
-    return fetched if lacks_all else distance
+    if distance.behind and distance.is_base_unpushed:
+        return measure(git_dir, fetched=True) or distance
+    return distance
 
 
 def _with_tracked_remote(lines: Mainlines, line: Mainline, ref: str) -> Mainline:
@@ -104,6 +110,20 @@ def _is_pushed(known: Bases, base: Ref, branch: str, tip: str) -> bool:
         return True
     own = f"{base.commit}..{tip}"
     return commit_lists.count(lines.common_dir, own) > commit_lists.count(lines.common_dir, own, "--not", "--remotes")
+
+
+def _is_own_push(lines: Mainlines, base: Ref, branch: str, tip: str) -> bool:
+    """Did this clone make the last push to the remote branch of the same name, and has no other the commits?"""
+    if lines.is_long_lived(branch):
+        return False
+    pushes = reflogs.pushes(lines.common_dir, _MAX_PUSHES)
+    own = f"{base.commit}..{tip}"
+    for remote in lines.remotes:
+        pushed = lines.refs.get(f"{FETCHED}{remote}/{branch}")
+        if pushed and (pushed.name, pushed.commit) in pushes:
+            only_here = commit_lists.count(lines.common_dir, own, "--not", f"--exclude={remote}/{branch}", "--remotes")
+            return only_here == commit_lists.count(lines.common_dir, own)
+    return False
 
 
 def _is_stacked(lines: Mainlines, line: Mainline, base: Ref, branch: str, tip: str) -> bool:

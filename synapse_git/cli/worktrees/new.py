@@ -145,14 +145,15 @@ def _behind_note(root: str) -> str:
     """Say how far the worktree is behind its base; '' if it is not."""
     try:
         distance = base_distance.measure(checkout.at(root))
+        update = distance and base_distance.without_unpushed(checkout.at(root), distance)
     except CheckoutError as error:  # the worktree is ready, so the command must not fail now
         return f"could not tell how far the branch is behind its base: {error}"
     if not distance or not distance.behind:
         return ""
     note = f"the branch is {distance.describe()}"
-    if not distance.may_rebase:
+    if not update or not update.behind or not update.may_rebase:
         return note
-    return f"{note}. To update it: synapse-git -C {texts.shell(root)} land --rebase {texts.shell(distance.base.short)}"
+    return f"{note}. To update it: synapse-git -C {texts.shell(root)} {update.rebase_arguments()}"
 
 
 def _subdirectory_note(context: Context, root: str) -> str:

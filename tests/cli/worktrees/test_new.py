@@ -110,6 +110,13 @@ def test_it_says_how_far_the_branch_is_behind_and_advises_no_update_of_a_tag(rep
     assert "1 commit behind origin/main" in pinned and "--rebase" not in pinned
 
 
+def test_it_advises_no_update_that_brings_unpushed_commits(repo):
+    repo.done("sh", "-ec", "git remote add origin ../none; git update-ref refs/remotes/origin/main HEAD")
+    repo.done("git", "commit", "-q", "--allow-empty", "-m", "unfinished")
+    note = repo.synapse("new", "cart", "--from", "origin/main").err
+    assert "1 commit behind main, which has unpushed commits" in note and "--rebase" not in note
+
+
 def test_the_worktree_is_made_even_if_its_distance_cannot_be_measured(repo):
     start = repo.done("git", "rev-parse", "HEAD").strip()
     for message in ("lost", "newest"):

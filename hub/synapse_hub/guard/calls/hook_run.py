@@ -17,6 +17,7 @@ class HookRun(NamedTuple):
     ``attended``: a person is known to see the agent's prompts. ``hookless``: Git runs no hooks in the agent's shell.
     ``leaves_commands``: see `Dialect`. ``unattended``: it is known that nobody sees its prompts.
     ``takes_word``: the person can say yes with the prompt ``allow``.
+    ``shell``: the agent's ``$SHELL``, '' if it is not set.
     """
 
     author: Author
@@ -28,6 +29,7 @@ class HookRun(NamedTuple):
     leaves_commands: bool = False
     unattended: bool = False
     takes_word: bool = False
+    shell: str = ""
 
     @property
     def agent(self) -> str:

@@ -8,27 +8,34 @@ from contextlib import suppress
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.landing.destinations import forges
+from synapse_git.landing.destinations import forges, push_target
 from synapse_git.repo import base_distance, checkout, guard_settings, mainlines, refs, remotes, settings
 from synapse_git.repo.base_distance import BaseDistance
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.rules.branches.push_refspecs import PushSettings
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.shell.model.effects import Pushes
 
 # Prefixes of keys, before the worktree's root. After the second one, its distance is not measured again.
 _GREETED, _SETTLED = "base greeted ", "base settled "
 # A fetch can collide with another worktree's, so it stands apart. All else needs &&, or half a task is pushed.
 _FINISHING = """\
 synapse-git: You are in a worktree. If your task includes a commit, finish in one call:
-  {fetch}git add FILES && git commit -m MESSAGE && synapse-git {rebase} && TESTS
+  {start}git add FILES && git commit -m MESSAGE && synapse-git {rebase} && TESTS
 `land --rebase` is `git rebase`, but keeps both sides' changelog entries. \
-Add `&& git push …` to that call only if asked to push."""
+Add `&& git push …` to that call only if asked to push. Asking for a pull request counts: open it in that call too."""
+_UPDATING = """\
+To update a pushed branch, make the same call with `&& git push --force-with-lease --force-if-includes {target}`, \
+and without `git add` and `git commit` if you have changed nothing."""
+_UNPUSHED_BASE = "{base} has unpushed commits. Before a push, tell the user that it would publish them."
 _AFTER_REJECTION = """\
 synapse-git: If the push was rejected because {base} has moved, update, test and push again in one call:
-  {fetch}synapse-git {rebase} && TESTS && git push …
+  {start}synapse-git {rebase} && TESTS && git push …
 `land --rebase` is `git rebase`, but keeps both sides' changelog entries."""
+_SHELLS_WITHOUT_PIPEFAIL = ("sh", "dash", "fish")
 
 
 def tell_of_base(guard: Guard, run: HookRun, here: Checkout) -> None:
@@ -42,13 +49,15 @@ def tell_of_base(guard: Guard, run: HookRun, here: Checkout) -> None:
         return
     lines, keys = [], [_GREETED + here.root]
     with suppress(CheckoutError):  # it only serves advice
-        distance = base_distance.measure(here.git_dir, parent=_parents_branch(guard, run, here))
-        if distance and distance.behind:
-            lines.append(_behind(distance))
-            keys.append(_SETTLED + here.root)
-        if distance and is_first and _finishes_by_rebase(guard, run, here, distance):
-            final = base_distance.for_finishing(here.git_dir, distance)
-            lines.append(_FINISHING.format(fetch=_fetch(here, final), rebase=final.rebase_arguments()))
+        parent = _parents_branch(guard, run, here)
+        if distance := base_distance.measure(here.git_dir, parent=parent):
+            # A subagent's work goes back to its parent's branch, which has the unpushed commits already.
+            update = distance if parent else base_distance.without_unpushed(here.git_dir, distance)
+            if distance.behind:
+                lines.append(_behind(distance, update))
+                keys.append(_SETTLED + here.root)
+            if is_first and (update.may_rebase or update.may_update) and _finishes_by_rebase(guard, run, here):
+                lines.append(_finishing(run, here, update))
     notices.say(agent, "\n".join(lines), keys)
 
 
@@ -67,10 +76,10 @@ def forget(guard: Guard, run: HookRun) -> None:
 def after_rejection(guard: Guard, run: HookRun, here: Checkout) -> str:
     """Repeat the greeting's command for a push that has failed; '' where that has none. Raises: CheckoutError."""
     distance = base_distance.measure(here.git_dir, fetched=True) if here.git_dir != here.common_dir else None
-    if not distance or not distance.remote or not _finishes_by_rebase(guard, run, here, distance):
+    if not distance or not distance.remote or not distance.may_rebase or not _finishes_by_rebase(guard, run, here):
         return ""
     base = texts.said(distance.base.short)
-    return _AFTER_REJECTION.format(base=base, fetch=_fetch(here, distance), rebase=distance.rebase_arguments())
+    return _AFTER_REJECTION.format(base=base, start=_start(run, here, distance), rebase=distance.rebase_arguments())
 
 
 def _parents_branch(guard: Guard, run: HookRun, here: Checkout) -> str:
@@ -80,19 +89,50 @@ def _parents_branch(guard: Guard, run: HookRun, here: Checkout) -> str:
     return refs.branch(there.git_dir) if there and there.common_dir == here.common_dir else ""
 
 
-def _behind(distance: BaseDistance) -> str:
+def _behind(distance: BaseDistance, update: BaseDistance) -> str:
+    """Describe ``distance``, and advise a rebase on the base of ``update``."""
     text = f"synapse-git: This worktree is {distance.describe()}."
-    if not distance.may_rebase:
+    if not update.behind or not update.may_rebase:
         return text
-    return f"{text} If your task needs the newer code, update first:  synapse-git {distance.rebase_arguments()}"
+    return f"{text} If your task needs the newer code, update first:  synapse-git {update.rebase_arguments()}"
 
 
-def _finishes_by_rebase(guard: Guard, run: HookRun, here: Checkout, distance: BaseDistance) -> bool:
+def _finishing(run: HookRun, here: Checkout, distance: BaseDistance) -> str:
+    """Say how to commit, rebase, test and push in one call."""
+    text = _FINISHING.format(start=_start(run, here, distance), rebase=distance.rebase_arguments())
+    if distance.is_base_unpushed:  # the branch began at those commits
+        return f"{text} {_UNPUSHED_BASE.format(base=texts.said(distance.base.short))}"
+    target = _push_target(here, distance.remote) if distance.remote else ""
+    return f"{text} {_UPDATING.format(target=target)}" if target else text
+
+
+def _push_target(here: Checkout, base_remote: str) -> str:
+    """Spell the remote and the branch for a forced push, such as ``origin cart``; '' if none can be advised."""
+    branch = refs.branch(here.git_dir) or "BRANCH"
+    target = push_target.on_remote(here.common_dir, branch, branch, base_remote)
+    if not target.is_tracked or mainlines.read(here.common_dir).is_long_lived(branch):
+        return ""
+    # With push.default=upstream, `git push origin cart` goes to main if cart tracks that.
+    push = Pushes(target.remote, (branch,))
+    keeps_name = any(PushSettings(here.root, branch, {}).updates(push, target.remote, branch))
+    refspec = branch if keeps_name else f"{branch}:{branch}"
+    return f"{texts.shell(target.remote)} {texts.shell_operand(refspec)}"
+
+
+def _finishes_by_rebase(guard: Guard, run: HookRun, here: Checkout) -> bool:
     """A subagent leaves finishing to its parent. Sessions that share a checkout have other commands."""
     has_company = any(session_of(other) != session_of(run.agent) for other in guard.sessions.present_in(here.root))
     if run.event.subagent or has_company or not settings.BRIEF.is_on(here.settings):
         return False
-    return distance.may_rebase and not _landing_advice(here)
+    return not _landing_advice(here)
+
+
+def _start(run: HookRun, here: Checkout, distance: BaseDistance) -> str:
+    """Spell the commands with which an advised line begins."""
+    if os.path.basename(run.shell) in _SHELLS_WITHOUT_PIPEFAIL:
+        return _fetch(here, distance)
+    # Models shorten the output of their tests with `| tail`, which would hide a failure from `&& git push`.
+    return f"set -o pipefail; {_fetch(here, distance)}"
 
 
 def _fetch(here: Checkout, distance: BaseDistance) -> str:

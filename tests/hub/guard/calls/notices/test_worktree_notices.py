@@ -1,5 +1,7 @@
 """An agent in a worktree hears how far it is behind, and how to finish in one call."""
 
+import re
+
 import pytest
 
 from tests.hub.guard.commanding import box, repo, sh
@@ -12,9 +14,18 @@ THEIRS = "git -C .git/up update-ref refs/heads/main $(git -C .git/up commit-tree
 STEPS = "git add FILES && git commit -m MESSAGE && synapse-git land --rebase"
 
 
-def started_in_worktree(box, repo, before, options="-b task", start=""):
+def started_in_worktree(box, repo, before, options="-b task", start="", shell="/bin/bash"):
     sh(box, repo, f"{before}; git worktree add -q {options} {repo}-tree {start}")
-    return SimulatedAgent.started(box, repo.with_name(f"{repo.name}-tree"))
+    return SimulatedAgent.started(box, repo.with_name(f"{repo.name}-tree"), env={"SHELL": shell})
+
+
+def advised_call(greeting, tests="true", *, commits=True):
+    """The greeting's line, with the push that updates a pushed branch."""
+    line = greeting.splitlines()[1].strip().replace("TESTS", tests)
+    if not commits:
+        line = line.replace("git add FILES && git commit -m MESSAGE && ", "")
+    (push,) = re.findall(r"`(&& git push --force[^`]*)`", greeting)
+    return f"{line.replace('FILES', 'src/a.py')} {push}"
 
 
 @pytest.mark.parametrize(
@@ -29,7 +40,7 @@ def started_in_worktree(box, repo, before, options="-b task", start=""):
 def test_the_greeting_names_the_real_base_once_for_each_context(box, repo, before, line):
     agent = started_in_worktree(box, repo, before)
     (text,) = agent.finishing_advice
-    assert f"\n  {line}\n" in text and "only if asked to push" in text
+    assert f"\n  set -o pipefail; {line}\n" in text and "only if asked to push" in text
     assert agent.heard_by_next_call() == ""
     agent.start_session(source="compact")
     assert agent.finishing_advice == [text, text]
@@ -41,17 +52,18 @@ def test_the_greeting_names_the_real_base_once_for_each_context(box, repo, befor
         "git config synapse.land.by pr",
         "git config synapse.land.test true",
         "git config synapse.guard.brief false",
-        "git push -q origin main:task",
+        "git -C .git/up branch task main; git fetch -q",
+        "git switch -qc lower; git commit -q --allow-empty -m lower; git push -q origin lower lower:task",
         "git switch -qc lower; git commit -q --allow-empty -m lower; git push -q origin lower",
     ],
 )
-def test_no_rebase_is_advised_beside_land_or_for_pushed_commits(box, repo, before):
+def test_no_rebase_is_advised_beside_land_or_for_commits_that_others_may_have(box, repo, before):
     assert not started_in_worktree(box, repo, f"{REMOTE}; {before}").finishing_advice
 
 
 def test_it_hears_once_of_the_newer_of_the_fetched_and_the_local_base(box, repo):
     agent = started_in_worktree(box, repo, f"{REMOTE}; git commit -q --allow-empty -m local", start="side")
-    assert "1 commit behind main. If your task needs the newer code" in agent.heard()
+    assert agent.heard() == "synapse-git: This worktree is 1 commit behind main, which has unpushed commits."
     assert agent.run("git fetch -q").told == ""
 
 
@@ -88,11 +100,58 @@ def test_a_rejected_push_gets_the_command_of_the_greeting(box, repo):
     assert "git fetch -q; synapse-git land --rebase origin/main && TESTS" in told
 
 
-@pytest.mark.parametrize(("start", "base"), [("origin/main", "origin/main"), ("main^", "main"), ("main", "main")])
-def test_finishing_brings_no_unpushed_commits_to_a_branch_that_has_none(box, repo, start, base):
+@pytest.mark.parametrize(
+    ("start", "base"), [("origin/main", "origin/main"), ("main^", "origin/main"), ("main", "main")]
+)
+def test_finishing_brings_no_unpushed_commits_to_the_branch(box, repo, start, base):
     unpushed = "git commit -q --allow-empty -m one; git commit -q --allow-empty -m two"
     (text,) = started_in_worktree(box, repo, f"{REMOTE}; {unpushed}", start=start).finishing_advice
     assert f"{STEPS} {base} && TESTS" in text
+    assert ("main has unpushed commits. Before a push" in text) == (base == "main")
+
+
+def test_the_advised_update_leaves_out_the_unpushed_commits_of_main(box, repo):
+    unpushed = f"{THEIRS}; git pull -q origin main; git commit -q --allow-empty -m unfinished"
+    agent = started_in_worktree(box, repo, f"{REMOTE}; {unpushed}", start="side")
+    agent.run(agent.heard().partition("update first:  ")[2])
+    assert sh(box, repo, "git rev-parse task") == sh(box, repo, "git rev-parse origin/main")
+
+
+@pytest.mark.parametrize("shell", ["/bin/sh", "/usr/bin/dash", "/usr/local/bin/fish"])
+def test_a_shell_without_pipefail_gets_the_line_without_it(box, repo, shell):
+    (text,) = started_in_worktree(box, repo, REMOTE, shell=shell).finishing_advice
+    assert f"\n  git fetch -q; {STEPS} origin/main" in text
+
+
+def test_a_pipe_after_failed_tests_does_not_let_the_push_run(box, repo):
+    agent = started_in_worktree(box, repo, REMOTE)
+    agent.append("src/a.py")
+    assert agent.run(advised_call(agent.finishing_advice[0], "false | tail -1"), check=False).status == 1
+    assert sh(box, repo, "git -C .git/up branch --list task") == ""
+
+
+@pytest.mark.parametrize("push_default", ["simple", "upstream"])
+def test_the_advised_push_goes_to_the_branch_although_that_tracks_main(box, repo, push_default):
+    agent = started_in_worktree(box, repo, f"{REMOTE}; git config push.default {push_default}", start="origin/main")
+    agent.append("src/a.py")
+    agent.run(advised_call(agent.finishing_advice[0]))
+    assert sh(box, repo, "git -C .git/up log --format=%s main..task") == "MESSAGE\n"
+
+
+def test_a_session_that_begins_on_a_pushed_branch_updates_it_in_one_call(box, repo):
+    first = started_in_worktree(box, repo, REMOTE)
+    first.append("src/a.py")
+    first.run(advised_call(first.finishing_advice[0]))
+    first.end_session()
+    sh(box, repo, THEIRS)
+    second = SimulatedAgent.started(box, first.cwd)
+    second.run(advised_call(second.finishing_advice[0], commits=False))
+    assert sh(box, repo, "git -C .git/up log -2 --format=%s task").split() == ["MESSAGE", "theirs"]
+
+
+@pytest.mark.parametrize(("before", "options"), [("true", "-b task"), (REMOTE, "-b develop")])
+def test_no_forced_push_is_advised_without_a_remote_or_for_a_long_lived_branch(box, repo, before, options):
+    assert "--force" not in "".join(started_in_worktree(box, repo, before, options).finishing_advice)
 
 
 def test_in_a_fork_the_base_is_on_the_remote_that_the_branch_tracks(box, repo):
