@@ -119,3 +119,15 @@ def test_a_notice_offers_no_diff_of_an_earlier_break(agents):
     assert ":/cart.py" in ben.write("bill.py", BILL).told
     told = ben.write("vat.py", "from tax import RATE\n").told
     assert ":/tax.py" in told and ":/cart.py" not in told
+
+
+def test_no_merge_of_unpushed_commits_is_advised(box, agents):
+    ana, ben = agents
+    box.done("git", "config", "--unset", "synapse.land.by")
+    ben.write("bill.py", BILL)
+    ben.heard()
+    ana.run("git commit -qam rename")
+    ana.end_session()
+    box.done("git", "merge", "-q", "ana")
+    told = ben.heard_by_next_call()
+    assert "main has unpushed commits" in told and "git merge" not in told
