@@ -22,6 +22,7 @@ from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Done, Steps
 from synapse_git.landing.stages import approval, combine, conflict_lines, people
 from synapse_git.landing.stages.pull_plan import PullPlan
+from synapse_git.merging import taken_sides
 from synapse_git.repo import ancestry, commit_lists, git, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 
@@ -133,6 +134,7 @@ def check_resolved(invocation: Invocation, pull: Pull) -> None:
         stopped.fix += f'\n  If these lines belong in the file, stage it. Then: {_OVERRIDE}="why" '
         stopped.fix += command(invocation, pull)
         raise stopped
+    _check_no_side_taken(invocation, pull)
     unstaged = [path for path, state in changed_files(here).items() if state[1] != " "]
     conflicts = left_markers.conflicts(here.root)
     if others := [path for path in unstaged if path not in conflicts]:
@@ -144,6 +146,21 @@ def check_resolved(invocation: Invocation, pull: Pull) -> None:
         raise Stopped(Reason.UNCOMMITTED, detail, fix, paths=others)
     if unstaged:
         raise _at_conflict(invocation, pull, f"your resolution is not staged in {_names(unstaged)}", unstaged)
+
+
+def _check_no_side_taken(invocation: Invocation, pull: Pull) -> None:
+    """Stop an agent once if it has resolved a file by taking one side, and so drops work that had merged cleanly.
+
+    Our Git hook checks that too. But if nothing is left to commit, Git drops the commit and runs no hook.
+    """
+    here, caller = invocation.checkout, invocation.caller
+    if caller.agent == agent_names.person(caller.hub) or caller.env.get(_OVERRIDE, "").strip():
+        return
+    taken = taken_sides.find(here)
+    if taken_sides.first_refusal(here, taken):
+        going_on = f"After that, or if you do mean to drop those changes: {command(invocation, pull)}"
+        fix = f"{taken_sides.way_back(here, taken)}\n  {going_on}"
+        raise Stopped(Reason.CONFLICT, taken_sides.problem(taken), fix, paths=[side.path for side in taken])
 
 
 def go_on(invocation: Invocation, steps: Steps, pull: Pull) -> list[str]:

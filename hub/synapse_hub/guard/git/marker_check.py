@@ -1,4 +1,4 @@
-"""Keep an agent from committing the markers of a conflict that it has not resolved.
+"""Keep an agent from committing a badly resolved conflict: with its markers, or without one side's merged work.
 
 Git runs ``prepare-commit-msg`` also for ``--no-verify`` and ``rebase --continue``, so those get here too.
 """
@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
+from synapse_git.merging import taken_sides
+from synapse_git.merging.taken_sides import TakenSide
 from synapse_git.repo import guard_settings, left_markers
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.left_markers import LeftMarker
@@ -30,28 +32,41 @@ class MarkerCheck:
         self._overridden_pid = 0
 
     def check(self, hook: HookCall, author: Author, here: Checkout) -> list[str]:
-        """Refuse an agent's commit that has such markers. There are no remarks. Raises: Denied, SynapseError."""
+        """Refuse an agent's commit that has such a file. There are no remarks. Raises: Denied, SynapseError."""
         if author.person:
             return []
-        markers = left_markers.find(here, proposed_change.index_env(hook, here))
-        if not markers:
+        if not left_markers.conflicts(here.root):
             return []
+        env = proposed_change.index_env(hook, here)
+        markers, taken = left_markers.find(here, env), taken_sides.find(here, env)
+        paths = [marker.path for marker in markers] + [side.path for side in taken]
         if not (reason := overrides.reason(hook.env)):
             with self._log.refusals(author.name, here, Action.COMMIT):
-                raise Denied(_refusal(hook, author, here, markers))
-        if self._overridden_pid != hook.pid:
-            paths = [marker.path for marker in markers]
+                if markers:
+                    raise Denied(_for_markers(markers, _again(hook, author, here)))
+                if taken_sides.first_refusal(here, taken):
+                    raise Denied(_for_taken_sides(here, taken, _again(hook, author, here)))
+        elif paths and self._overridden_pid != hook.pid:
             change = ProposedChange(author, here, guard_settings.of(here), Action.COMMIT, Changed(paths, paths), True)
             self._log.override(change, reason)
             self._overridden_pid = hook.pid
         return []
 
 
-def _refusal(hook: HookCall, author: Author, here: Checkout, markers: Sequence[LeftMarker]) -> Explanation:
-    places = [f"{repo_paths.show(marker.path)}:{marker.line}" for marker in markers]
-    again = git_operation.under_way(here.git_dir, hook.name, hook.pid).again
+def _again(hook: HookCall, author: Author, here: Checkout) -> str:
+    """The command that tries the commit again."""
     if author.picks_writers:
-        again = "synapse-git commit …"
+        return "synapse-git commit …"
+    return git_operation.under_way(here.git_dir, hook.name, hook.pid).again
+
+
+def _for_taken_sides(here: Checkout, taken: Sequence[TakenSide], again: str) -> Explanation:
+    ways = (taken_sides.way_back(here, taken), f"After that, or if you do mean to drop those changes:  {again}")
+    return Explanation(taken_sides.problem(taken), ways)
+
+
+def _for_markers(markers: Sequence[LeftMarker], again: str) -> Explanation:
+    places = [f"{repo_paths.show(marker.path)}:{marker.line}" for marker in markers]
     ways = (
         f"Resolve each conflict and stage the file. Then:  {again}",
         f'If these lines belong in the file:  {overrides.VARIABLE}="why" {again}',
