@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import consent
 from synapse_git.agents.consent import Stake, Topic
+from synapse_git.agents.rights import Relation
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
@@ -139,8 +140,8 @@ class MovedBranches:
         owners = commit_owners.of_dropped(scene, home, "", commits, dropped_commits.ALL_REFS)
         lost = {}
         for commit in dropped_commits.with_lost_content(home.root, commits, move.target, remains):
-            if owners[commit.id]:
-                lost[commit] = {owner.name for owner in owners[commit.id]}
+            if others := {owner.name for owner in owners[commit.id] if owner.relation is not Relation.OWN}:
+                lost[commit] = others
         if lost:
             loss = _loss(scene.agent, home, move, lost, approved=self._were_shown(before, lost))
             commit_loss_reports.report(self._guard, home, loss, since=before.began)
@@ -247,7 +248,7 @@ def _victims(
     for commit, lost in commit_owners.lost_originals(scene, here, originals, dropped_commits.ALL_REFS).items():
         for original in set(lost).intersection(from_before):
             hurt = scene.hurt_by_dropping(here, original)
-            if hurt != OWN:
+            if hurt.relation is not Relation.OWN:
                 victims.setdefault(commit, set()).add(hurt.name)
             elif not is_typed:
                 victims.setdefault(commit, set()).add(scene.agent)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import rights
+from synapse_git.agents.rights import Relation
 from synapse_git.merging import merged_branches
 from synapse_git.repo import refs
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
@@ -63,7 +64,9 @@ def overwritten(scene: Scene, here: Checkout, remote: str, branch: str, old: str
         span = [old, "--not", *kept]
     dropped = rev_lists.commits(here, *span)
     makers = _makers(scene, here, dropped, [new, *kept] if new else kept)
-    inherited = [commit for commit, maker in makers.items() if maker.relation in rights.INHERITED]
+    # The agent may rewrite what it has inherited, and a subagent the commits of its parent.
+    rewritable = (*rights.INHERITED, Relation.OWN)
+    inherited = [commit for commit, maker in makers.items() if maker != OWN and maker.relation in rewritable]
     rewritten = _rewritten(here, inherited, old, new) if new and inherited else set()
     makers = {commit: maker for commit, maker in makers.items() if commit not in rewritten}
     authors = frozenset(makers.values())
@@ -80,7 +83,7 @@ def _makers(scene: Scene, here: Checkout, commits: Sequence[str], holders: Seque
     originals = {commit: scene.authorship.originals(here, [commit]) for commit in commits}
     makers = {}
     for commit, lost in commit_owners.lost_originals(scene, here, originals, holders).items():
-        makers[commit] = max(scene.maker(here, "commit", source) for source in (commit, *lost))
+        makers[commit] = max(scene.maker_or_parent(here, source) for source in (commit, *lost))
     return makers
 
 

@@ -1,19 +1,21 @@
 """Find an amend of a commit that is already pushed. A pull would merge the original back in.
 
 In a shared checkout, any push publishes everybody's commits, so an agent may not know that its commit is out.
+And at a conflict or after a failed hook, an agent may take HEAD for its own commit, which it has not made yet.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from synapse_git.repo import ancestry, git, mainlines, remotes
+from synapse_git.repo import ancestry, git, mainlines, operations, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.commands.own_commands import COMMIT
-from synapse_hub.guard.rules.model.facts import PushedAmend
+from synapse_hub.guard.rules.head import named_commits
+from synapse_hub.guard.rules.model.facts import MainAmend, PushedAmend
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Effect, ForcePushes, Lands, Merges, MovesHead
+from synapse_hub.guard.shell.model.effects import Effect, ForcePushes, Lands, Merges, MovesHead, Step
 
 
 def note_push(scene: Scene, here: Checkout, commit: str, branch: str) -> None:
@@ -21,10 +23,40 @@ def note_push(scene: Scene, here: Checkout, commit: str, branch: str) -> None:
     scene.authorship.record(here, "push", [_push_key(commit, branch)], scene.agent)
 
 
-def find(scene: Scene, here: Checkout) -> Iterator[PushedAmend]:
-    """Judge the current step if it amends the agent's own commit. Raises: CheckoutError."""
-    if scene.current.name not in ("git commit", COMMIT):
+def find(scene: Scene, here: Checkout) -> Iterator[PushedAmend | MainAmend]:
+    """Judge the current step if it amends a commit. Raises: CheckoutError."""
+    if scene.current.name in ("git commit", COMMIT):
+        yield from _of_somebody_else(scene, here)
+        yield from _of_own(scene, here)
+
+
+def _of_somebody_else(scene: Scene, here: Checkout) -> Iterator[MainAmend]:
+    """Find an amend of somebody else's commit that the remote's main has, unless HEAD is on main."""
+    line = scene.refs(here)  # in `git commit || git commit --amend`, the first commit does not count
+    commit = line.head.commit
+    if not commit or line.head.parent or not line.head.is_exact or not line.is_certain:
         return
+    maker = scene.maker(here, "commit", commit)
+    main = None if maker == OWN else mainlines.read(here.common_dir).main
+    if main is None or main.remote is None:
+        return
+    is_on_main = line.current == (main.local.short if main.local else main.name)
+    if is_on_main or not ancestry.contains(here.root, main.remote.commit, commit):
+        return
+    stopped = operations.unfinished(here.git_dir)
+    operation = stopped.command if stopped and stopped.is_applying else ""
+    if operation and any(_goes_on(step, operation) for step in scene.earlier):
+        return  # HEAD will be at a commit that only Git knows
+    (named,) = named_commits.of_others(here, {commit: maker})
+    yield MainAmend(named, main.remote.short, operation, scene.place(here))
+
+
+def _goes_on(step: Step, operation: str) -> bool:
+    """Does this step continue or end the stopped ``operation``?"""
+    return step.name.startswith(f"git {operation}") or any(isinstance(effect, Lands) for effect in step.effects)
+
+
+def _of_own(scene: Scene, here: Checkout) -> Iterator[PushedAmend]:
     line = scene.expected_refs(here)
     commit = line.head.commit
     if not line.current or not commit or line.head.parent or not line.head.is_exact:

@@ -32,6 +32,7 @@ from synapse_hub.guard.rules.model.facts import (
     HeadMove,
     Landing,
     Loss,
+    MainAmend,
     NamedWork,
     Operation,
     PartialStaging,
@@ -147,7 +148,7 @@ def _harms(fact: Fact) -> Iterable[Harm]:  # noqa: C901 - one case for each kind
             return [Harm(PERSON, Verb.DISCARD)]
         case Landing() | PushToMain() | PartialStaging() | Question():
             return [Harm(PERSON, Verb.TAKE)]
-        case Setting() | Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch():
+        case Setting() | Privileged() | Damage() | ForeignWorktree() | CheckedOutBranch() | MainAmend():
             return ()
         case StaleIndex() | StrayEntries() | RevertingCommit() | PushedAmend() | UnnamedTargets() | Unchecked():
             return ()

@@ -12,6 +12,7 @@ from synapse_hub.guard.rules.model.facts import (
     Damage,
     ForcedPermanentBranch,
     ForeignWorktree,
+    MainAmend,
     PartialStaging,
     Privileged,
     PrunedWorktree,
@@ -40,6 +41,7 @@ FixedFact: TypeAlias = (
     | PartialStaging
     | StaleIndex
     | PushedAmend
+    | MainAmend
     | UnnamedTargets
     | StrayEntries
     | Setting
@@ -68,6 +70,8 @@ def of(command: str, fact: FixedFact) -> Explanation:  # noqa: C901 - one case f
             return stale_index(command, fact)
         case PushedAmend():
             return pushed_amend(command, fact)
+        case MainAmend():
+            return main_amend(command, fact)
         case UnnamedTargets():
             return unnamed_targets(command, fact)
         case StrayEntries():
@@ -134,6 +138,18 @@ def pushed_amend(command: str, amend: PushedAmend) -> Explanation:
         "If you were asked to rewrite the remote branch, amend and force-push in one command line.",
     )
     return Explanation(reason, ways)
+
+
+def main_amend(command: str, amend: MainAmend) -> Explanation:
+    reason = (
+        f"{command} would amend {phrases.commits([amend.commit])}, which is not yours, and is already on "
+        f"{texts.said(amend.main)}. Your changes would end up in a copy of that commit."
+    )
+    if amend.operation:
+        git = "git" if amend.place.is_current else f"git -C {texts.shell(amend.place.root)}"
+        go_on = f"GIT_EDITOR=true {git} {amend.operation} --continue"
+        return Explanation(reason, (f"To commit a resolved conflict, stage the files. Then:  {go_on}",))
+    return Explanation(reason, ("If a hook has stopped your commit, it was never made. Commit without --amend.",))
 
 
 def pruned_worktree(command: str, pruned: PrunedWorktree) -> Explanation:

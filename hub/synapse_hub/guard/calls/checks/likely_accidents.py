@@ -1,0 +1,39 @@
+"""Refuse once what an agent has the right to do, but seldom means. Its repeat runs, and nobody is asked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from synapse_git.agents.rights import Relation, Verb
+from synapse_hub.guard.denial import Explanation
+from synapse_hub.guard.rules import enforcement
+from synapse_hub.guard.rules.model.facts import DroppedCommits, Finding, MainAmend
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.rules.verdicts.objections import Harm, Objection
+from synapse_hub.guard.rules.wording import reasons
+
+_IF_MEANT = "If you do mean this, repeat the call. It is refused only this once."
+
+
+def first_refusal(scene: Scene, findings: Iterable[Finding]) -> Explanation | None:
+    """Explain the first such finding of which the agent has not heard, and remember that it has."""
+    for finding in findings:
+        harms: tuple[Harm, ...] = ()
+        match finding.fact:
+            case _ if finding.correction is not None:
+                continue  # Git refuses this command by itself
+            case MainAmend(commit):
+                keys = [f"amend of {commit.id}"]
+            case DroppedCommits(commits=commits):
+                # An agent's own commits are not listed, so these are those of a subagent's parent.
+                of_parent = [commit for commit in commits if commit.owner.relation is Relation.OWN]
+                keys = [f"drop of {commit.id}" for commit in of_parent]
+                harms = tuple(Harm(commit.owner, Verb.DISCARD) for commit in of_parent)
+            case _:
+                continue
+        notices = scene.sessions.notices
+        if not all(notices.has_told(scene.agent, key) for key in keys):
+            notices.remember(scene.agent, keys)
+            explanation = reasons.of(Objection(finding, harms), enforcement.reader(scene.sessions, scene.agent))
+            return explanation.with_notes(_IF_MEANT)
+    return None
