@@ -88,6 +88,17 @@ def opened(
         ) from error
 
 
+def conflicting_paths(
+    directory: str, common_dir: str, settings: Mapping[str, str], pairs: Sequence[tuple[str, str]]
+) -> list[list[str]]:
+    """For each pair of commits, list the paths at which a forge's merge would stop. It runs no merge driver.
+
+    The list is also empty if Git cannot try the merge, as in a shallow clone. Raises: CheckoutError.
+    """
+    with opened(directory, common_dir, settings, drivers_as_text=True) as merger:
+        return [[] if isinstance(merged, str) else sorted(merged.conflicts) for merged in merger.merge(pairs)]
+
+
 class Merger:
     """Reads the repository's objects and writes to ``scratch``. All methods raise CheckoutError."""
 

@@ -17,12 +17,12 @@ from synapse_git.cli.worktrees import land_report
 from synapse_git.landing.destinations import default_branch, missing_objects
 from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.model import activity, set_aside, state
-from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.model.steps import Steps
-from synapse_git.landing.tidy import removal, tidying
+from synapse_git.landing.tidy import pruning, removal, tidying
 from synapse_git.landing.tidy.occupants import people_still_in
 from synapse_git.landing.tidy.removal import Verdict
 from synapse_git.repo import git, guard_settings, mainlines, partial_clones
+from synapse_git.repo.checkout import Checkout
 
 
 @command()
@@ -43,7 +43,9 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
     here, invocation = context.checkout, land_report.invocation(context)
     verdicts = []
     with interruptible(), ExitStack() as stack:
-        notes = _fetch(invocation, with_branches=with_branches, dry_run=dry_run)
+        network = Network(invocation.caller.env, attended=invocation.attended)
+        notes = _fetch(here, network, with_branches=with_branches, dry_run=dry_run)
+        pushed_copies = {} if dry_run else pruning.pushed_copies(here)
         steps = None
         if not dry_run:
             lock = stack.enter_context(state.locked(here, partial(_say_waiting, here.common_dir)))
@@ -61,6 +63,10 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
                 elif verdict.doubtful:
                     output.result(f"  would move {output.listed(verdict.doubtful)} aside")
                 output.flush()
+        stack.close()  # landings need not wait for the remote's answer
+        # Only now, since a remote-tracking ref may be the proof that its branch is merged.
+        kept = {verdict.branch.name for verdict in verdicts if verdict.kept}
+        notes += pruning.prune(here, network, pushed_copies, kept)
     if context.json:
         documents = [_document(verdict, dry_run=dry_run) for verdict in verdicts]
         output.structure({"main": found.into, "branches": documents, "notes": notes})
@@ -78,9 +84,8 @@ def _say_waiting(common_dir: str) -> None:
         output.message(running.describe())
 
 
-def _fetch(invocation: Invocation, *, with_branches: bool, dry_run: bool) -> list[str]:
+def _fetch(here: Checkout, network: Network, *, with_branches: bool, dry_run: bool) -> list[str]:
     """Returns a note for each fetch that fails: what was merged at the last one still is."""
-    here, network = invocation.checkout, Network(invocation.caller.env, attended=invocation.attended)
     notes = []
     for remote, members in tidying.remote_bases(here, with_branches=with_branches).items():
         shown = repo_paths.show(remote.short)

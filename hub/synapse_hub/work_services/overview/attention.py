@@ -16,6 +16,7 @@ from synapse_git.base.repo_paths import from_wire
 from synapse_git.landing.model import activity, results
 from synapse_git.protocol.items import Item
 from synapse_git.protocol.worktrees import RunningWait
+from synapse_git.repo import refs
 from synapse_git.views import backlog, branch_states, colleague_messages, conflict_items, needs_you, wait_items
 from synapse_git.views.branch_states import BranchState
 from synapse_git.views.colleague_messages import UnreadMessage
@@ -151,4 +152,6 @@ class Attention:
 
 def _signs_on_disk(repositories: Iterable[str]) -> list[object]:
     landings = [(files.written_at(results.path(one)), activity.stalled(one)) for one in sorted(repositories)]
-    return [agent_tasks.stamp(os.environ), pending_calls.stamp(os.environ), *landings]
+    # A fetch may show that a pushed branch can no longer be merged.
+    branches = [refs.branches_stamp(one) for one in sorted(repositories)]
+    return [agent_tasks.stamp(os.environ), pending_calls.stamp(os.environ), *landings, *branches]

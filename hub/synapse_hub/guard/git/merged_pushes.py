@@ -1,0 +1,85 @@
+"""Tell an agent that it pushes to a branch whose pull request is already merged. The push is never refused.
+
+Git accepts such a push, and the agent reports success, but its commits reach no open pull request.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from synapse_git.base import deadlines, repo_paths
+from synapse_git.base.errors import CheckoutError
+from synapse_git.merging import merged_branches
+from synapse_git.repo import bases, commit_lists, git, mainlines, pushed_branches
+from synapse_git.repo.bases import Bases
+from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.remotes import RemoteBranch
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions import authors
+from synapse_hub.guard.transport.hook_call import HookCall
+
+# The push waits for this advice, and the hook must answer within its own deadline.
+_DEADLINE_S = 1.5 * deadlines.FACTOR
+_MAX_REFS = 20
+
+
+def check(guard: Guard, call: HookCall) -> list[str]:
+    """Answer the hook ``pre-push``. It leaves a notice and returns no remark, since agents filter Git's output."""
+    here = guard.checkouts.of_git_hook(call)
+    author = authors.of_git_hook(call, here, guard.sessions.env)
+    if not guard.has_tool_hooks(author):
+        return []
+    notices = guard.sessions.notices
+    with suppress(CheckoutError), git.deadline(_DEADLINE_S):
+        known = bases.read(here.common_dir)
+        for _, new, ref, old in (line.rsplit(" ", 3) for line in call.lines.splitlines()[:_MAX_REFS]):
+            target = RemoteBranch(call.arguments[0], ref.removeprefix(LOCAL))
+            is_long_lived = known.mainlines.is_long_lived(target.name) or mainlines.is_permanent(target.name)
+            if not ref.startswith(LOCAL) or not new.strip("0") or is_long_lived:
+                continue
+            prefix = f"pushed {here.common_dir!a} {target.short!a} "
+            earlier_keys = notices.told_keys(author.name, prefix)
+            last_pushed = earlier_keys[-1].removeprefix(prefix) if earlier_keys else ""
+            notices.remember(author.name, [prefix + new])
+            if remark := _remark(known, target, old, new, last_pushed):
+                notices.add(author.name, remark)
+    return []
+
+
+def _remark(known: Bases, target: RemoteBranch, old: str, new: str, last_pushed: str) -> str:
+    """Say why a push from ``old`` to ``new`` may reach no pull request; '' if nothing suggests that."""
+    name = repo_paths.show(target.name)
+    if old.strip("0"):
+        if not _is_merged(known, target.name, old):
+            return ""
+        return f"The branch {name} was merged before this push. Your new commits need a new pull request."
+    # Once a branch without an upstream is pruned, only the agent's last push tells of it. That push may have
+    # failed, so it counts only if its commit is merged.
+    was_merged = last_pushed not in ("", new) and _is_merged(known, target.name, last_pushed)
+    if not was_merged and not _had_remote_branch(known, target):
+        return ""
+    return f"The remote had deleted the branch {name}. If it was merged, your new commits need a new pull request."
+
+
+def _had_remote_branch(known: Bases, target: RemoteBranch) -> bool:
+    lines = known.mainlines
+    local_names = [ref.short for ref in lines.refs.values() if ref.upstream == target.ref]
+    return any(pushed_branches.find(known, name) == target for name in (target.name, *local_names))
+
+
+def _is_merged(known: Bases, name: str, tip: str) -> bool:
+    """Has the base of the branch ``name`` merged its pushed commit ``tip``, as last fetched?"""
+    common_dir = known.mainlines.common_dir
+    if not git.commit_id(common_dir, tip):
+        return False
+    for line in known.of(LOCAL + name, tip).lines:
+        base = line.published.commit
+        part = merged_branches.merged_part(common_dir, tip, base)
+        if part.last != tip:
+            continue
+        # A branch that was pushed before its first commit is at one of the base's own commits. Nothing was merged.
+        later_parents = commit_lists.parents(common_dir, f"{tip}..{base}", first_parent=True).values()
+        is_commit_of_base = tip == base or any(parents[:1] == [tip] for parents in later_parents)
+        if not is_commit_of_base or known.origins.was_made_as_tip(LOCAL + name, "", tip):
+            return True
+    return False

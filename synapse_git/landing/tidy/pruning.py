@@ -1,0 +1,50 @@
+"""Delete the remote-tracking refs of worktrees' branches that the remote has deleted, as ``git fetch --prune`` would.
+
+Other remote-tracking refs stay: whether to prune them is the user's choice.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.landing.destinations.network import Network
+from synapse_git.landing.model import branches
+from synapse_git.landing.model.branches import Branch
+from synapse_git.repo import bases, git, pushed_branches
+from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
+
+
+def pushed_copies(here: Checkout) -> dict[Branch, RemoteBranch]:
+    """Map each worktree's branch to its fetched remote branch, if it has one. Raises: CheckoutError."""
+    known, copies = bases.read(here.common_dir), {}
+    for branch in branches.read(here).values():
+        pushed = pushed_branches.find(known, branch.name) if branch.root else None
+        if pushed and pushed.ref in known.mainlines.refs:
+            copies[branch] = pushed
+    return copies
+
+
+def prune(here: Checkout, network: Network, copies: dict[Branch, RemoteBranch], kept: Collection[str]) -> list[str]:
+    """Prune those of ``copies`` that are gone, and return a note for each failure. Raises: CheckoutError.
+
+    ``kept``: the names of the merged branches that `tidy` has not removed.
+    """
+    by_remote: dict[str, list[RemoteBranch]] = {}
+    for branch, pushed in copies.items():
+        # If a reviewer has added commits, only this ref can prove to a later `tidy` that the branch is merged.
+        if branch.name not in kept or git.commit_id(here.common_dir, pushed.ref) == branch.commit:
+            by_remote.setdefault(pushed.remote, []).append(pushed)
+    notes = []
+    for remote, fetched in by_remote.items():
+        listing = network.list_refs(here.common_dir, remote, *(LOCAL + pushed.name for pushed in fetched))
+        existing = {line.partition("\t")[2] for line in os.fsdecode(listing.printed).split("\n")}
+        gone = [pushed for pushed in fetched if listing.ok and LOCAL + pushed.name not in existing]
+        deletions = [network.forget(here.common_dir, pushed) for pushed in gone]
+        if failed := next((done for done in (listing, *deletions) if not done.ok), None):
+            why = texts.said("".join(failed.errors[:1]).removeprefix("fatal: "), most=None)
+            notes.append(f"Git could not prune the deleted branches of {repo_paths.show(remote)}: {why}")
+    return notes

@@ -1,0 +1,32 @@
+"""Recognise the branches that will never be merged as they are, so that their conflicts are no news.
+
+A forge deletes a branch when it has merged the pull request. If a reviewer has changed a line there, we cannot prove
+the merge, and the local branch would conflict with main for ever.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from synapse_git.agents import agent_names
+from synapse_git.repo import pushed_branches
+from synapse_git.repo.bases import Bases
+from synapse_git.repo.branch_refs import LOCAL
+
+
+def is_finished(known: Bases, ref: str, root: str, state_env: Mapping[str, str]) -> bool:
+    """Is ``ref`` a merge queue's, or is its remote branch gone, with no agent left in the worktree at ``root``?
+
+    The caller checks for uncommitted changes. Raises: CheckoutError, HubUnreachable.
+    """
+    # GitHub tests each queued pull request on a temporary branch, which has a squashed copy of its work.
+    if known.mainlines.name_of(ref).startswith("gh-readonly-queue/"):
+        return True
+    local = known.mainlines.refs.get(ref)
+    if local is None or not local.upstream or local.upstream in known.mainlines.refs:
+        return False
+    pushed = pushed_branches.find(known, ref.removeprefix(LOCAL))
+    if pushed is None or pushed.ref in known.mainlines.refs:
+        return False
+    sessions = agent_names.sessions(state_env) if root else ()
+    return all(session.is_over() for session in sessions if root in session.places)

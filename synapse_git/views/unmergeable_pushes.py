@@ -1,0 +1,76 @@
+"""List the pushed branches that Git cannot merge into their base, as items that need the person.
+
+A forge refuses such a pull request even if only the changelog conflicts, and its agent has often finished by then.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.merging import merged_branches
+from synapse_git.protocol.items import Item, Kind
+from synapse_git.repo import branch_refs, checkout, commit_lists, git_config, pushed_branches
+from synapse_git.repo.bases import REMEMBERED_KEY, Bases
+from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
+from synapse_git.repo.mainlines import Mainlines
+from synapse_git.views import marks
+
+
+class _PushedBranch(NamedTuple):
+    local: Ref
+    pushed: Ref
+    base: Ref
+
+
+def by_branch(repository: str, roots: Mapping[str, str]) -> dict[str, Item]:
+    """Make the items of a repository. ``roots``: its worktrees, by branch. Raises: CheckoutError."""
+    known = Bases(Mainlines(repository, branch_refs.read(repository, LOCAL, FETCHED)))
+    candidates = [*_pushed_branches(known, roots)]
+    if not candidates:
+        return {}
+    from synapse_git.merging import trial_merge  # `status` starts sooner without it
+
+    pairs = [(branch.pushed.commit, branch.base.commit) for branch in candidates]
+    directory, items = checkout.work_tree(repository, os.environ), {}
+    conflicts = trial_merge.conflicting_paths(directory, repository, git_config.cached(repository).settings, pairs)
+    for branch, paths in zip(candidates, conflicts, strict=True):
+        if paths and not _is_merged(known, branch) and not known.origins.is_copy(branch.local.name):
+            items[branch.local.short] = _item(repository, roots.get(branch.local.short, ""), branch, paths)
+    return items
+
+
+def _pushed_branches(known: Bases, roots: Mapping[str, str]) -> Iterator[_PushedBranch]:
+    """Find those that have a worktree or a recent commit, and a base that is certain."""
+    lines = known.mainlines
+    for local in lines.refs.values():
+        if not local.name.startswith(LOCAL) or not (local.is_recent or local.short in roots):
+            continue
+        remote_branch = pushed_branches.find(known, local.short)
+        if remote_branch is None or remote_branch.ref not in lines.refs:
+            continue
+        inferred = known.of(local.name, local.commit)
+        chosen = lines.refs.get(FETCHED + lines.setting(local.short, REMEMBERED_KEY))
+        if base := chosen or (inferred.is_clear and inferred.line.remote):
+            yield _PushedBranch(local, lines.refs[remote_branch.ref], base)
+
+
+def _is_merged(known: Bases, branch: _PushedBranch) -> bool:
+    """Has the base got what was pushed, on the remote or by a local landing? Git often cannot merge that again."""
+    bases = [branch.base, *known.of(branch.local.name, branch.local.commit).line.refs]
+    common_dir = known.mainlines.common_dir
+    return any(merged_branches.has_changes_of(common_dir, base.commit, branch.pushed.commit) for base in bases)
+
+
+def _item(repository: str, root: str, branch: _PushedBranch, paths: Sequence[str]) -> Item:
+    local, pushed, base = branch
+    name, files = repo_paths.show(local.short), texts.few([*map(repo_paths.show, paths)])
+    text = f"{name} is pushed, but conflicts with {repo_paths.show(base.short)} in {files}"
+    if unpushed := commit_lists.count(repository, local.commit, f"^{pushed.commit}", f"^{base.commit}"):
+        text += f". It has {texts.count(unpushed, 'unpushed commit')}"
+    advice = f"Update and push it: synapse-git land --pr {texts.shell_operand(local.short)}"
+    key = marks.key("unmergeable push", repository, local.short)
+    # It has no marks, so `seen` does not dismiss it: the pull request stays blocked until somebody acts.
+    return Item(Kind.CONFLICT, key, max(pushed.committed_at, base.committed_at), repository, root, text, advice)
