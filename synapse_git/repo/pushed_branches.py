@@ -2,10 +2,18 @@
 
 from __future__ import annotations
 
-from synapse_git.repo import earlier_tips, reflogs
+import os
+
+from synapse_git.repo import earlier_tips, reflogs, refs
 from synapse_git.repo.bases import REMEMBERED_KEY, Bases
-from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.remotes import RemoteBranch
+
+
+def may_exist(common_dir: str) -> bool:
+    """Return false if no push or fetch has been logged since the clone. This starts no process."""
+    logs = os.walk(f"{common_dir}/logs/{FETCHED}")
+    return refs.uses_reftable(common_dir) or any(set(names) - {"HEAD"} for _, _, names in logs)
 
 
 def find(known: Bases, name: str) -> RemoteBranch | None:
@@ -25,12 +33,12 @@ def find(known: Bases, name: str) -> RemoteBranch | None:
     # A push without -u sets no upstream. A colleague's branch of the same name has never been at one of our commits.
     for remote in lines.remotes:
         namesake = RemoteBranch(remote, name)
-        if namesake.ref in lines.refs and have_shared_tip(lines.common_dir, ref.name, namesake.ref):
+        if namesake.ref in lines.refs and _have_shared_tip(lines.common_dir, ref.name, namesake.ref):
             return namesake
     return upstream if upstream and not _is_built_on(known, name, upstream) else None
 
 
-def have_shared_tip(common_dir: str, first_ref: str, second_ref: str) -> bool:
+def _have_shared_tip(common_dir: str, first_ref: str, second_ref: str) -> bool:
     """Do the reflogs of two refs have a commit in common? Raises: CheckoutError."""
     return not set(earlier_tips.of_ref(common_dir, first_ref)).isdisjoint(earlier_tips.of_ref(common_dir, second_ref))
 
