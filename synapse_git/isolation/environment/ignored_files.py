@@ -84,11 +84,14 @@ def environment(root: str, env: Mapping[str, str], listing: git.Question | None 
     return Environment(everything, originals, dependencies, small_files, included)
 
 
-def left_out(original: str, root: str, environment: Environment) -> list[str]:
-    """The ignored directories and large files of ``original`` that ``root`` lacks, without caches and logs."""
+def left_out(original: str, root: str, environment: Environment, *, with_caches: bool = False) -> list[str]:
+    """List the ignored directories and large files of ``original`` that ``root`` lacks.
+
+    Caches and logs are listed only ``with_caches``. Python's bytecode never is, since nothing fails without it.
+    """
     carried = {*environment.carried}
     partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
-    is_unimportant = _unimportant().cover
+    is_unimportant = (Patterns.of(["__pycache__"]) if with_caches else _unimportant()).cover
     missing, waiting = [], [*environment.ignored]
     while waiting:
         path = waiting.pop()

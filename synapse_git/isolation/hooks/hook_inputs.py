@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import re
 import stat
-from collections.abc import Collection, Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import files
+from synapse_git.base import files, package_managers, repo_paths
 from synapse_git.changes.commit.committing import StagedCommit
 from synapse_git.changes.plumbing import index
 from synapse_git.history.storage import selection
@@ -35,7 +36,8 @@ class HookInputs:
     """What the copy gets besides the commit. ``present``: the paths that it has already.
 
     After `widen`, ``compiled`` lists the chosen files that were built from others' changes, for the caller to remove.
-    ``left_out`` lists the untracked files beyond the limit. Methods may raise `CheckoutError`.
+    ``left_out`` lists the person's untracked code, and the other untracked files beyond the limit.
+    Methods may raise `CheckoutError`.
     """
 
     def __init__(self, commit: StagedCommit, present: Collection[str]) -> None:
@@ -64,15 +66,14 @@ class HookInputs:
         # Code stays out, since the commit must work without it.
         data = [path for path in untracked if path not in requested and not _is_code(path)]
         fitting = _within_limit(self._root, data, _MOST_UNTRACKED)
-        self.left_out = [path for path in data if path not in fitting]
+        self.left_out = [path for path in untracked if path not in requested and path not in fitting]
         return [*sorted(requested), *fitting]
 
     def _choose_output(self, ignored: Iterable[str], carried: Collection[str]) -> list[str]:
         important = ignored_files.without_caches(ignored)
         wanted = [path for path in important if not selection.is_compiled(path) and not selection.is_temporary(path)]
         fitting = _within_limit(self._root, wanted, _MOST_IGNORED)
-        built = (file for inside in fitting.values() for file in inside)
-        self.compiled = self._compiled_from_others(file for file in built if file not in carried)
+        self.compiled = [path for path in self._compiled_from_others(fitting) if path not in carried]
         return [*fitting]
 
     def _untracked(self) -> Iterator[str]:
@@ -86,21 +87,47 @@ class HookInputs:
             if path not in of_agents and path not in self._present:
                 yield path.rstrip("/")
 
-    def _compiled_from_others(self, built: Iterable[str]) -> list[str]:
-        """Select the files that are named after a source with others' changes, and were written since those began."""
-        changed_since: dict[str, float] = {}
+    def _compiled_from_others(self, built: Mapping[str, Iterable[str]]) -> Iterator[str]:
+        """Select the files that are named after a source with others' changes, and were written since those began.
+
+        ``built``: the files in each ignored folder. A file that is ignored by itself is its own key.
+        """
+        sources = defaultdict[str, dict[str, float]](dict)
         for file in self._changed:
-            path = index.argument(file.path)
-            if file.others(self._commit.chosen) and not path.endswith(foreign_output.PROSE):
-                since = file.state.since
-                stem = os.path.splitext(os.path.basename(path))[0]
-                changed_since[stem] = min(since, changed_since.get(stem, since))
-        compiled = []
-        for path in built:
-            stems = changed_since.keys() & foreign_output.stems(os.path.basename(path))
-            if any(files.written_at(f"{self._root}/{path}") >= changed_since[stem] for stem in stems):
-                compiled.append(path)
-        return compiled
+            source = index.argument(file.path)
+            if file.others(self._commit.chosen) and not source.endswith(foreign_output.PROSE):
+                stem = os.path.splitext(os.path.basename(source))[0]
+                sources[stem][source] = file.state.since
+        for top, paths in built.items():
+            for path in paths:
+                stems = sources.keys() & foreign_output.stems(os.path.basename(path))
+                namesakes = (entry for stem in stems for entry in sources[stem].items())
+                changed_at = [since for source, since in namesakes if self._is_same_package(source, top, path)]
+                if changed_at and files.written_at(f"{self._root}/{path}") >= min(changed_at):
+                    yield path
+
+    def _is_same_package(self, source: str, top: str, output: str) -> bool:
+        """Can ``output``, which lies in the ignored ``top``, be built from the package of ``source``?
+
+        Each package of a monorepo has an `index.ts`, and `core/dist/index.js` says nothing about the one in `web`.
+        """
+        beside_output = os.path.dirname(top)
+        if not repo_paths.covers(beside_output, source):
+            return False
+        for folder in repo_paths.upwards(os.path.dirname(source)):
+            if folder == beside_output:
+                break
+            if _has_manifest(f"{self._root}/{folder}"):
+                # The source is in a nested package. Some tools build that into the outer folder, as `dist/web`.
+                return os.path.basename(folder) in output.split("/")
+        return True
+
+
+def _has_manifest(folder: str) -> bool:
+    try:
+        return any(map(package_managers.is_manifest, os.listdir(folder)))
+    except OSError:  # the others may have deleted the folder
+        return False
 
 
 def _is_code(path: str) -> bool:

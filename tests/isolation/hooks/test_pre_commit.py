@@ -115,9 +115,44 @@ def test_a_failure_names_a_folder_that_is_too_large_and_how_to_get_it(repo):
     repo.box.write("dist/api")
     os.truncate(repo.box.write("dist/huge"), 101 << 20)
     hook(repo, "test -e dist/api")
-    assert "did not get dist. If the hook needs that, list it in .worktreeinclude" in repo.box.synapse(*COMMIT).err
+    said = repo.box.synapse(*COMMIT).err
+    assert "did not get dist." in said and "list it in .worktreeinclude" in said
     repo.box.write(".worktreeinclude", "dist/api\n")
     repo.synapse(*COMMIT)
+
+
+@pytest.mark.parametrize(("tool", "named"), [(".tox/lint/bin/lint", ".tox"), ("tools/lint.py", "tools/lint.py")])
+def test_a_failure_names_the_tool_that_the_copy_lacks_and_how_to_get_it(repo, tool, named):
+    repo.box.write(".git/info/exclude", ".tox\n__pycache__\n")
+    repo.box.write("__pycache__/a.pyc")
+    repo.box.write(tool, "true\n")
+    hook(repo, f"sh {tool}")
+    said = repo.box.synapse(*COMMIT).err
+    assert f"did not get {named}." in said and "list it in .worktreeinclude" in said
+    repo.box.write(".worktreeinclude", f"{named}\n")
+    repo.synapse(*COMMIT)
+
+
+def test_a_failure_says_how_to_reach_a_tool_beside_the_project(repo):
+    tool = repo.box.write("../lint", "true\n").resolve()
+    hook(repo, "sh ../lint")
+    said = repo.box.synapse(*COMMIT).err
+    assert "anything beside the project" in said and "absolute path" in said
+    hook(repo, f"sh '{tool}'")
+    repo.synapse(*COMMIT)
+
+
+def test_a_neighbours_change_removes_only_its_own_packages_output(repo):
+    for path in ("package.json", "core/src/index.ts", "web/package.json", "web/src/index.ts"):
+        repo.box.write(path, "{}\n")
+    repo.run("you", "git add package.json core web; git commit -qm packages")
+    repo.write("bob", "web/src/index.ts", "export {};\n")
+    kept = ["core/dist/index.js", "dist/core/index.js", "dist/index.js"]
+    for path in (*kept, "dist/web/index.js", "web/dist/index.js"):
+        repo.box.write(path)
+    hook(repo, "find * -name index.js >~/seen")
+    repo.synapse(*COMMIT)
+    assert sorted((repo.box.home / "seen").read_text().split()) == kept
 
 
 def test_a_hook_reads_your_untracked_files_but_no_code_and_no_agents_file(repo):
