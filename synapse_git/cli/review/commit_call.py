@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
 
 from synapse_git.base import texts
@@ -16,6 +16,8 @@ from synapse_git.cli.common.command_lines import CommandLine, repeated
 ANY_MESSAGE = ("-m", "TEXT")
 # The messages of a joint commit must fit into one argument together.
 _MAX_MESSAGE_BYTES = 32_000
+# For `-F`. Git would read an endless file until the memory is full.
+_MAX_FILE_BYTES = 16 << 20
 
 
 class CommitCall(NamedTuple):
@@ -72,17 +74,37 @@ def message_options(messages: Sequence[str], file: str | None, directory: str) -
 
 @contextmanager
 def rereadable(options: Sequence[str]) -> Iterator[Sequence[str]]:
-    """Give options of `git commit` that can be used twice: a message on standard input is kept in a file."""
-    others = [option for option in options if option not in ("--file=-", "--file=/dev/stdin")]
-    if len(others) == len(options):
+    """Give options of `git commit` that can be used twice: a message from a pipe is kept in a file.
+
+    Raises: UsageError, if the message is too large.
+    """
+    others = [option for option in options if not option.startswith("--file=")]
+    path = next((option.removeprefix("--file=") for option in options if option not in others), "")
+    piped = _read_if_piped(path) if path else None
+    if piped is None:
         yield options
         return
     import tempfile  # most commits start sooner without it
 
     with tempfile.NamedTemporaryFile(prefix=PIPED_MESSAGE) as file:
-        file.write(sys.stdin.buffer.read())
+        file.write(piped)
         file.flush()
         yield [f"--file={file.name}", *others]
+
+
+def _read_if_piped(path: str) -> bytes | None:
+    """Check the size of the message at ``path``. Return it, or None if Git can read it there. Raises: UsageError."""
+    is_standard_input = path in ("-", "/dev/stdin")
+    try:
+        with nullcontext(sys.stdin.buffer) if is_standard_input else open(path, "rb") as file:
+            content = file.read(_MAX_FILE_BYTES + 1)
+    except OSError:  # Git says why it cannot be read
+        return None
+    if len(content) > _MAX_FILE_BYTES:
+        raise UsageError("the message is larger than 16 MiB, so nothing was committed. Give -F a shorter one")
+    # Git does not inherit the descriptors of this process.
+    is_descriptor = is_standard_input or path.startswith(("/dev/fd/", "/proc/"))
+    return content if is_descriptor or not os.path.isfile(path) else None
 
 
 def read_message(options: Sequence[str]) -> tuple[str, list[str]]:

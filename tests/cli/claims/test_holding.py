@@ -248,3 +248,14 @@ def test_a_broken_journal_says_how_to_go_on_and_that_way_works(alone: Box) -> No
     done = alone.synapse("hub", "import")
     assert done.code == 0 and "is forgotten" in done.err and "kept" in done.out
     assert alone.synapse("claim", "docs", agent="ben").code == 0
+
+
+def test_a_dash_does_not_replace_the_checkpoint(held):
+    held.done("synapse-git", "checkpoint", "--data", "- step one", agent="ana")
+    refused = held.synapse("checkpoint", "--data", "-", agent="ana", stdin=b"step two")
+    assert refused.code == 2
+    assert held.synapse("checkpoint", "--show", agent="ana").json() == "- step one"
+
+    advice = refused.err[refused.err.rindex("--data") :].splitlines()[0]
+    held.done("sh", "-c", f"echo step two | synapse-git checkpoint {advice}", agent="ana")
+    assert held.synapse("checkpoint", "--show", agent="ana").json() == "step two"
