@@ -59,21 +59,29 @@ class SharedClaimsMachine(RuleBasedStateMachine):
     def held(self, data):
         return data.draw(st.sampled_from(sorted(self.tasks)))
 
+    def first_got(self, owner, tree, file, tick):
+        """In a worktree, a grant counts from when any of its agent's tasks there got the file."""
+        own = [task for task in self.tasks.values() if (task.owner, task.tree) == (owner, tree) and tree != SHARED]
+        return min([tick, *(task.files[file] for task in own if file in task.files)])
+
     def take(self, name, owner, tree, typed, *, add, heeds):
         before, tick = self.tasks.get(name), next(self.ticks)
         had = before.files if before else {}
         files = set().union(*(FILES_OF[path] for path in typed), had if add else ())
         others = [task for other, task in self.tasks.items() if other != name]
         is_taken = any(task.tree == tree and task.owner != owner and files & task.files.keys() for task in others)
+        got = {file: self.first_got(owner, tree, file, had.get(file, tick)) for file in files}
         if heeds and tree != SHARED:
             strangers = [task for task in others if task.tree == SHARED and (task.owner, owner) not in SAME_SESSION]
-            is_taken = is_taken or any((files - had.keys()) & task.files.keys() for task in strangers)
+            for task in strangers:
+                is_taken = is_taken or any(
+                    task.files[new] < got[new] for new in (files - had.keys()) & task.files.keys()
+                )
 
         paths = () if "" in typed else tuple(typed)
         asked = {"agent": owner, "namespace": PROJECT, "task_id": name, "worktree": tree, "paths": paths}
         assert self.is_granted(TakeClaim(**asked, ttl_s=60.0, add=add, heeds_shared=heeds)) is not is_taken
         if not is_taken:
-            got = {file: had.get(file, tick) for file in files}
             self.tasks[name] = Task(owner, tree, got, (*(before.heeds if before else ()), heeds), self.now + 60)
 
     @rule(owner=st.sampled_from(AGENTS), tree=st.sampled_from([SHARED, SHARED, *WORKTREES]), typed=SCOPES, heeds=MOSTLY)
@@ -94,7 +102,9 @@ class SharedClaimsMachine(RuleBasedStateMachine):
         assert self.is_granted(
             TakeClaim(agent=task.owner, namespace=PROJECT, task_id=name, ttl_s=60.0, heeds_shared=heeds)
         )
-        self.tasks[name] = replace(task, heeds=(*task.heeds, heeds) if heeds else task.heeds, ends=self.now + 60)
+        files = {file: self.first_got(task.owner, task.tree, file, tick) for file, tick in task.files.items()}
+        all_heeds = (*task.heeds, heeds) if heeds else task.heeds
+        self.tasks[name] = replace(task, files=files, heeds=all_heeds, ends=self.now + 60)
 
     @precondition(lambda self: self.tasks)
     @rule(data=st.data(), to=st.sampled_from(AGENTS))

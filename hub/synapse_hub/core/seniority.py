@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import DEFAULT_WORKTREE, NAMES_TREE
 from synapse_git.base.repo_paths import WirePath, common, covers, from_wire, to_wire, upwards
-from synapse_hub.core.claim import Claim, comparable
+from synapse_hub.core.claim import Claim, comparable, tree_key
 from synapse_hub.core.state import State
 
 Epochs = dict[str, int]
@@ -43,6 +43,25 @@ def epochs_of(claim: Claim) -> Epochs:
 def held_since(epochs: Epochs, path: str) -> float:
     """Return the epoch since which all of ``path`` has been held; infinity if it is not."""
     return min((epochs[above] for above in upwards(path) if above in epochs), default=math.inf)
+
+
+def epochs_of_agent(state: State, agent: str, namespace: str, worktree: str, now: float) -> Epochs:
+    """Tell since when any typed claim of ``agent`` in ``worktree`` has held each path.
+
+    An agent that had a file before a shared claim may go on with it, also in another task such as a `run`.
+    The result is empty where the order does not matter: in a team, and without shared claims.
+    """
+    epochs: Epochs = {}
+    if counts_in(state, namespace) and tree_key(namespace, DEFAULT_WORKTREE) in state.trees:
+        for claim in state.owned(agent, now):
+            if is_plain(claim) and (claim.namespace, claim.worktree) == (namespace, worktree):
+                epochs = earliest(epochs, epochs_of(claim))
+    return epochs
+
+
+def earliest(first: Epochs, second: Epochs) -> Epochs:
+    """Merge the two, and keep the earlier epoch of a path that both have."""
+    return first | {path: min(epoch, first.get(path, epoch)) for path, epoch in second.items()}
 
 
 def carried_over(epochs: Epochs, claim: Claim) -> tuple[tuple[WirePath, int], ...]:

@@ -65,6 +65,31 @@ def test_the_earlier_claim_is_renewed_handed_over_and_committed(box, repo, secon
     assert "ana" in commit(box, "cyd", "src/a.py", repo).err
 
 
+def test_the_earlier_holder_may_run_and_claim_again_only_what_it_had_first(box, repo, second):
+    box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
+    box.done("synapse-git", "claim", "--shared", "src", "-t", "login", agent="ana")
+
+    for path, cwd, status in (("src/a.py", second, 0), ("src", second, 1), ("src/a.py", repo, 1)):
+        assert box.synapse("run", "--wait", "0", path, "--", "true", agent="bob", cwd=cwd).code == status
+    box.done("synapse-git", "claim", "src/a.py", "-t", "format", agent="bob", cwd=second)
+    box.done("synapse-git", "release", "-t", "speed", agent="bob", cwd=second)
+    assert commit(box, "bob", "src/a.py", second).code == 0
+
+
+def test_release_says_that_a_waiter_goes_on_only_if_nothing_else_stops_it(box, repo):
+    box.done("synapse-git", "claim", "src/a.py", "-t", "first", agent="bob")
+    command = [PROGRAMS / "synapse-git", "claim", "--wait", "5m", "--agent", "cyd", "src/a.py"]
+    with subprocess.Popen(command, cwd=repo, env=box.env, stdout=subprocess.DEVNULL) as waiter:
+        try:
+            until(lambda: box.synapse("status", "--json").json()["waits"])
+            box.done("synapse-git", "claim", "--shared", "src/a.py", "-t", "later", agent="ana")
+            assert "goes on" not in box.done("synapse-git", "release", "-t", "first", agent="bob")
+            assert "cyd was waiting for it, and goes on" in box.done("synapse-git", "release", "later", agent="ana")
+            assert waiter.wait(60) == 0
+        finally:
+            waiter.kill()
+
+
 def test_the_earlier_claim_can_commit_a_merge_that_resolves_its_file(box, repo, second):
     for cwd, paths in ((repo, ["src/a.py", "src/b.py"]), (second, ["src/a.py"])):
         for path in paths:
