@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import SynapseError
@@ -16,13 +16,16 @@ from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.client import claiming, hub_client
 from synapse_git.client.claim_document import Claim, ClaimReply
-from synapse_git.repo import guard_settings
+from synapse_git.repo import checkout, guard_settings
 
 _MAX_NAMED_HOLDERS = 3
 
 
-def check_protection(context: Context, granted: ClaimReply) -> None:
-    """Put displaced hooks back, and print a note for each gap. The notes go to standard error, also with --json."""
+def check_protection(context: Context, granted: ClaimReply, *, mentions_reach: bool = False) -> None:
+    """Put displaced hooks back, and print a note for each gap. The notes go to standard error, also with --json.
+
+    ``mentions_reach``: say that the claim does not count in other worktrees, even if nobody holds its paths there.
+    """
     here = context.checkout
     mention_unjoined_team(context)
     if granted["worktree"] == NAMES_TREE:
@@ -35,9 +38,23 @@ def check_protection(context: Context, granted: ClaimReply) -> None:
     with suppress(SynapseError):  # the grant stands, even if the hub has stopped since
         notes = list(_overlaps_with_shared(context, granted))
         if granted["worktree"]:
-            notes += _holders_in_other_worktrees(context, granted["owner"], claiming.paths_of(granted), "also holds")
+            rivals = _holders_in_other_worktrees(context, granted["owner"], claiming.paths_of(granted), "also holds")
+            notes += rivals
+            if mentions_reach and not rivals and _has_other_worktrees(context):
+                notes.append("this claim counts only in this worktree. For all worktrees, release it and use --shared")
         for note in notes:
             output.message(f"note: {note}")
+
+
+def _has_other_worktrees(context: Context) -> bool:
+    """Is there another worktree on disk? Git keeps the record of a deleted one, and a bare repository is none."""
+    here = context.checkout.outer
+    for git_dir in checkout.every(here.common_dir):
+        with suppress(OSError):
+            root = os.path.dirname(git_dir) if git_dir == here.common_dir else checkout.linked(git_dir)
+            if not os.path.samefile(git_dir, here.git_dir) and os.path.samefile(layout.git_dir_of(root), git_dir):
+                return True
+    return False
 
 
 def mention_unjoined_team(context: Context) -> None:

@@ -25,7 +25,7 @@ def test_a_claim_names_the_holder_in_another_worktree(box, repo):
     box.done("git", "worktree", "add", "-q", "../second")
     box.done("synapse-git", "claim", "src/a.py", agent="ana")
     second = repo.parent / "second"
-    assert box.synapse("claim", "src/b.py", agent="bob", cwd=second).err == ""
+    assert "ana" not in box.synapse("claim", "src/b.py", agent="bob", cwd=second).err
     granted = box.synapse("claim", "src", agent="bob", cwd=second)
     assert granted.code == 0 and "ana also holds src/a.py" in granted.err and "--shared" in granted.err
 

@@ -1,6 +1,10 @@
 """A user who expects a claim to reach further than it does is told which command makes it so."""
 
+import shutil
+
 import pytest
+
+from tests.simulated_agent.agent import SimulatedAgent
 
 
 def test_check_and_claim_name_the_holder_in_another_worktree(box, repo):
@@ -14,6 +18,31 @@ def test_check_and_claim_name_the_holder_in_another_worktree(box, repo):
         assert ended.code == 0
         assert f"holds src/a.py, in {repo}" in ended.err
         assert "--shared" in ended.err
+
+
+def test_claim_says_that_it_counts_only_here_if_there_is_another_worktree(box, repo):
+    linked = box.home / "linked"
+    assert box.synapse("claim", "docs").err == ""
+    box.done("git", "worktree", "add", "-q", str(linked))
+    for cwd in (repo, linked):
+        said = box.synapse("claim", "src/a.py", cwd=cwd).err
+        assert "counts only in this worktree" in said and "--shared" in said
+    for line in ("claim --shared src/b.py", "claim --name issue-1", "run docs -- true"):
+        assert box.synapse(*line.split(), agent="ana", cwd=linked).err.count("only in this worktree") == 0
+    shutil.rmtree(linked)
+    assert box.synapse("claim", "docs").err == ""
+
+
+def test_your_shared_claim_keeps_your_agent_out_in_another_worktree(box, repo):
+    linked = box.home / "linked"
+    box.done("git", "worktree", "add", "-q", str(linked))
+    box.done("synapse-git", "claim", "src", "--shared", "--ttl", "30d")
+    box.cwd = linked
+    agent = SimulatedAgent.started(box)
+    before = (linked / "src/a.py").read_text()
+    assert "The user has claimed src" in agent.write("src/a.py", "by the agent\n", check=False).reason
+    agent.write("free.py", "by the agent\n")
+    assert (linked / "src/a.py").read_text() == before and (linked / "free.py").exists()
 
 
 def test_a_claim_inside_a_shared_run_is_not_warned_of_that_run(box, repo):
