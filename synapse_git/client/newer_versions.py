@@ -74,7 +74,16 @@ def _note(branch: _Branch, paths: Sequence[str]) -> str:
     machine, name = branch["machine"], texts.said(branch["branch"])
     place = f"branch {name}" if name else "a detached HEAD"
     shown = texts.few([repo_paths.show(path) for path in paths])
-    return (
-        f"{place} on {texts.said(machine)} has a newer version of {shown}. Fetch and merge it before you edit, "
-        f"or ask for it: synapse-git send --to {texts.shell(machine)} TEXT"
-    )
+    newer = f"{place} on {texts.said(machine)} has a newer version of {shown}"
+    send = f"synapse-git send --to {texts.shell(machine)} TEXT"
+    if _is_published(branch, paths):
+        return f"{newer}. Fetch and merge it before you edit, or ask for it: {send}"
+    return f"{newer}, which may not be committed or pushed yet. Ask for it before you edit: {send}"
+
+
+def _is_published(branch: _Branch, paths: Collection[str]) -> bool:
+    """Can a fetch bring all changes of ``paths``?
+
+    ``since`` lists what has changed after each commit that has left the colleague's machine.
+    """
+    return any(set(paths).isdisjoint(map(repo_paths.from_wire, later)) for later in branch["since"].values())

@@ -34,7 +34,23 @@ def test_a_claim_names_a_colleagues_newer_version_until_it_is_merged(team):
 
     newer = "branch blue on a has a newer version of art/Logo.png"
     until(lambda: newer in notes("art/Logo.png"), REPORTED_S)
-    assert newer in notes("art", "src")
+    assert f"{newer}. Fetch and merge it" in notes("art", "src")
     assert "newer" not in notes("art/other.png", "src")
     b.done("git", "pull", "-q", "--ff-only", "origin", "blue")
     assert "newer" not in notes("art")
+
+
+def test_a_claim_advises_no_fetch_for_work_that_is_not_pushed(team):
+    a, b = team
+    a.done("git", "switch", "-qc", "blue")
+    assert a.commit("art/pushed", "ana").code == 0
+    a.done("git", "push", "-qu", "origin", "blue")
+    assert a.commit("art/committed", "ana").code == 0
+    a.write("art/draft")
+    switch(a, "warn")
+
+    for path in ("art/draft", "art/committed", "art"):
+        until(lambda path=path: "newer version" in b.synapse("claim", "-t", "round", path).err, REPORTED_S)
+        said = b.synapse("claim", "-t", "round", path).err
+        assert "Fetch" not in said and "send --to a TEXT" in said
+    assert "Fetch and merge it" in b.synapse("claim", "-t", "round", "art/pushed").err
