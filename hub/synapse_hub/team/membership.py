@@ -9,12 +9,13 @@ import sqlite3
 from collections.abc import Callable, Collection, Mapping
 from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING, Any, Literal
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 import msgspec
 
+from synapse_git.agents import agent_names
 from synapse_git.base import files, hub_process, texts
-from synapse_git.base.constants import RESTART_HUB
+from synapse_git.base.constants import MAX_NAME_BYTES, RESTART_HUB
 from synapse_git.repo import checkout
 from synapse_hub import hub_config
 from synapse_hub.core.claim import peer_of
@@ -27,7 +28,7 @@ from synapse_hub.journal.sqlite_store import StoreError
 from synapse_hub.team import addresses
 from synapse_hub.team.invitations import Invitations
 from synapse_hub.team.joining import answers_at, with_entry
-from synapse_hub.team.peer_client import PeerClient, Unreachable
+from synapse_hub.team.peer_client import PERSON_NAME, PeerClient, Unreachable
 from synapse_hub.team.rollback_check import RollbackCheck
 from synapse_hub.team.signatures import Signer
 from synapse_hub.writer import Hub
@@ -124,6 +125,8 @@ class Membership:
         self.peers_at_start: frozenset[str] | None = None
         # The release that each peer last stated, since this process started.
         self.versions: dict[str, str] = {}
+        # What each peer's person is called here, as in `laptop/ana@laptop`. Known only since this process started.
+        self.persons: dict[str, str] = {}
         self.rollback = RollbackCheck(hub, lambda: bool(self.owned()))
         self.invitations = Invitations(directory, owners, hub.now)
         # Where this hub listens, if that has changed since it started.
@@ -297,6 +300,16 @@ class Membership:
     def note_version(self, name: str, version: str) -> None:
         """Record the release that the peer ``name`` runs."""
         self.versions[name] = version if _VERSION_FORM.fullmatch(version) else ""
+
+    def note_person(self, name: str, headers: Mapping[str, str]) -> None:
+        """Record the person that the peer ``name`` has stated in the ``headers`` of a feed, if any."""
+        person = unquote(headers.get(PERSON_NAME, ""))
+        if person and person.isprintable() and len(person.encode()) <= MAX_NAME_BYTES:
+            self.persons[name] = f"{name}/{person}"
+
+    def person_header(self) -> dict[str, str]:
+        """Make the header that tells a peer what this machine's person is called."""
+        return {PERSON_NAME: quote(agent_names.person(), errors="replace")}
 
     def write_projects_file(self) -> None:
         """Write the file from which clients learn which remotes belong to which namespace."""

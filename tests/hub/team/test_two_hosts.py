@@ -74,6 +74,17 @@ def test_an_agent_may_be_called_as_others_call_it_also_at_home(shared: tuple[Hos
         assert host.synapse("release", "-t", name, agent=long).code == 0
 
 
+def test_a_handoff_to_a_machine_names_the_person_who_can_take_it(team: tuple[Host, Host]) -> None:
+    for giver, taker in (team, team[::-1]):
+        giver.done("synapse-git", "claim", "src/a.py", "-t", "login")
+        refused = giver.synapse("handoff", taker.name, "-t", "login")
+        assert refused.code == 1
+        person = refused.err.partition("the person there, ")[2].partition(". To see")[0]
+        handed = giver.synapse("handoff", person, "-t", "login")
+        assert handed.code == 0 and "no agent" not in handed.err, handed.text
+        until(lambda taker=taker: taker.synapse("release", "-t", "login").code == 0, PROMPTLY_S)
+
+
 @pytest.mark.quick
 def test_a_forwarded_claim_is_used_like_any_other(shared: tuple[Host, Host]) -> None:
     """Seen, shown, renewed, updated, resumed, handed over and given back where it was taken."""
