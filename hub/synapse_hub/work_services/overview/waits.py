@@ -27,7 +27,7 @@ def current(hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: Day, w
         claim = hub.state.live(task, now) or leases.get(task, now)
         is_held = claim is not None and claim.owner == wait.owner
         # A wait replaces the refusal before it, so that a waiter which is killed leaves nothing behind.
-        is_replaced = agent in waiting or waiters.has_waited_since(agent, wait.at)
+        is_replaced = agent in waiting or waiters.may_have_waited_since(agent, wait.at)
         if not is_held or is_replaced or _has_moved_on(agent, wait, checkouts, now):
             del day.waits[agent, task]
             continue
