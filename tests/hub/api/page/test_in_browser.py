@@ -216,3 +216,40 @@ def test_six_claims_show_their_paths_without_scrolling(box, agent, chromium):
         assert sorted(named) == [f"docs/{number}.md" for number in range(5)]
         assert ODD_NAME in automatic
         assert page.run("held.scrollHeight <= held.clientHeight && held.getBoundingClientRect().bottom < innerHeight")
+
+
+_NESTED_SCROLLERS = """(() => {
+    const scrolls = (element) => element.scrollHeight > element.clientHeight
+        && (element === document.documentElement || getComputedStyle(element).overflowY === "auto");
+    const scrollers = [...document.querySelectorAll("*")].filter(scrolls);
+    return scrollers.filter((inner) => scrollers.some((outer) => outer !== inner && outer.contains(inner))).length;
+})()"""
+
+
+def test_this_repositorys_agents_come_first_and_no_scrollbar_is_nested(box, agent, chromium):
+    for name in ("billing", "website"):
+        root = box.init(f"../{name}")
+        box.done("synapse-git", "install", cwd=root)
+        for number in range(8):
+            box.done("synapse-git", "claim", "-t", f"{name}{number}", str(number), agent=f"{name}{number}", cwd=root)
+            box.synapse("claim", str(number), agent=f"late{number}", cwd=root)
+    with chromium.opened(link(box)) as page:
+        page.resize(1280, 900)
+        page.wait_for("website7")
+        page.wait_for("v10 = 1")
+        assert page.run("document.elementFromPoint(100, 140).closest('.row').textContent").startswith(agent.name)
+        assert page.texts("#held .who")[0] == agent.name
+        assert page.run("news.scrollHeight") > 900
+        assert page.run(_NESTED_SCROLLERS) == 0
+
+
+def test_a_wait_that_gave_up_is_not_shown_as_blocked_after_a_restart(box, repo, chromium):
+    box.done("synapse-git", "claim", "src", agent="ana")
+    box.done("synapse-git", "claim", "docs", agent="bob")
+    assert box.synapse("claim", "src", "--wait", "1s", agent="bob").code == 1
+    box.stop_hub()
+    with chromium.opened(link(box)) as page:
+        page.wait_for("2 agents")
+        assert "blocked" not in page.text()
+        assert box.synapse("claim", "src", agent="bob").code == 1
+        page.wait_for("1 blocked")

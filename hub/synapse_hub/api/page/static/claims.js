@@ -22,10 +22,10 @@ function drawClaim(claim) {
 			make("span", { class: "none" }, about)));
 }
 
-/** Named tasks come first, and within each kind those of the repository in which `web` was typed. */
-export function drawClaims(view) {
+/** List the claims in `places`, those of named tasks first. */
+function rowsIn(places, view) {
 	const named = [], others = [];
-	for (const place of new Set([...ownPlaces(view), ...view.worktrees])) {
+	for (const place of places) {
 		const where = view.worktrees.length > 1 ? place.name : "";
 		for (const agent of place.agents) {
 			for (const task of agent.tasks) {
@@ -34,7 +34,13 @@ export function drawClaims(view) {
 			}
 		}
 	}
-	const rows = [...named, ...others];
+	return [...named, ...others];
+}
+
+/** The claims of the repository in which `web` was typed come first. */
+export function drawClaims(view) {
+	const own = ownPlaces(view), elsewhere = view.worktrees.filter((place) => !own.includes(place));
+	const rows = [...rowsIn(own, view), ...rowsIn(elsewhere, view)];
 	find("claims").hidden = !rows.length;
 	find("claim-count").textContent = rows.length;
 	fill(find("held"), rows, drawClaim);

@@ -56,6 +56,7 @@ function drawPlace(place, old) {
 
 function drawRepository(group, old) {
 	const made = old || make("section", { class: "repository" }, make("h2"), make("p", { class: "none unfinished" }), make("div"));
+	made.classList.toggle("own", group.isOwn);
 	made.firstChild.textContent = visible(group.name);
 	made.children[1].textContent = group.unfinished || "";
 	made.children[1].hidden = !group.unfinished;
@@ -65,7 +66,9 @@ function drawRepository(group, old) {
 
 /** The repository in which `web` was typed comes first, then the one with the most urgent worktree. */
 export function drawPlaces(view, names) {
-	const groups = new Map([...ownPlaces(view), ...view.worktrees, ...view.unfinished].map((one) => [one.repository, { name: names.get(one.repository), places: [] }]));
+	const own = ownPlaces(view);
+	const groupOf = ({ repository }) => [repository, { name: names.get(repository), isOwn: repository === own[0]?.repository, places: [] }];
+	const groups = new Map([...own, ...view.worktrees, ...view.unfinished].map(groupOf));
 	for (const place of view.worktrees) groups.get(place.repository).places.push({ ...place, chosen: keyOf(place) === chosen.worktree ? chosen.name : null });
 	for (const line of view.unfinished) groups.get(line.repository).unfinished = line.text;
 	if (groups.size) fill(find("places"), [...groups], drawRepository);
