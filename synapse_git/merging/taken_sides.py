@@ -22,6 +22,9 @@ from synapse_git.repo import git, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 
+NAME = "taken-sides"
+"""The file in ``synapse/`` of a git dir that lists the resolutions which were refused once."""
+
 _MAX_FILE_BYTES = 32 << 20
 _MAX_NAMED_FILES = 10
 
@@ -71,7 +74,7 @@ def first_refusal(here: Checkout, taken: Sequence[TakenSide]) -> bool:
 
     The record is in the git dir, because ``land --rebase`` and the hook of the commit that it makes must agree.
     """
-    record, keys = f"{here.git_dir}/synapse/taken-sides", {side.key for side in taken}
+    record, keys = f"{here.git_dir}/synapse/{NAME}", {side.key for side in taken}
     refused = set[str]()
     with suppress(OSError):
         refused.update(files.read(record, _MAX_FILE_BYTES).decode(errors="replace").splitlines())

@@ -23,7 +23,7 @@ from synapse_git.history.storage import location
 from synapse_git.isolation.alone import places as private_copies
 from synapse_git.isolation.prepare import prepared_state
 from synapse_git.landing.model import state as landing_state
-from synapse_git.merging import merged_cache
+from synapse_git.merging import merged_cache, taken_sides
 from synapse_git.repo import checkout, checkout_ids, fork_points, git, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
@@ -34,7 +34,14 @@ from synapse_hooks.git import install as git_hooks
 _IDS = ("worktree", "repository", checkout_ids.HUB, checkout_ids.LATER_HUBS)
 # The folders of the state directory that quote prompts.
 _PROMPT_FOLDERS = ("tasks", "keys", "notices")
-_SCRATCH_FILES = ("watching", "index-behind", prepared_state.NAME, merged_cache.NAME, fork_points.NAME)
+_SCRATCH_FILES = (
+    "watching",
+    "index-behind",
+    prepared_state.NAME,
+    merged_cache.NAME,
+    fork_points.NAME,
+    taken_sides.NAME,
+)
 
 
 @command()
