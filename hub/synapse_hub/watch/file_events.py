@@ -15,6 +15,12 @@ class FileEvents(Protocol):
     ordered: bool
     problem: str
 
+    def wait_for_watches(self, timeout_s: float) -> None:
+        """Wait while the watches are being set, which takes seconds in a large checkout. Until then `take` is None."""
+
+    def is_only_deleting(self) -> bool:
+        """Are many files being deleted right now, with no other change since the last `take`?"""
+
     def take(self) -> set[str] | None:
         """The paths that were touched since the last call; None if that is unknown, so that a scan is needed."""
 

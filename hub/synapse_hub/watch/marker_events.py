@@ -50,6 +50,13 @@ class MarkerEvents:
         self._touched: set[str] | None = None
         threading.Thread(target=self._run, daemon=True).start()
 
+    def wait_for_watches(self, timeout_s: float) -> None:
+        """One watch covers the whole checkout."""
+
+    def is_only_deleting(self) -> bool:
+        """The kinds of events are not told apart."""
+        return False
+
     def take(self) -> set[str] | None:
         """For one thread at a time."""
         with self._news:
