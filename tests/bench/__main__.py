@@ -32,6 +32,7 @@ MEASURES = (
     "outlines",
     "land",
     "large",
+    "worktrees",
     "diff",
     "alone",
     "prepare",
