@@ -5,6 +5,7 @@ GPT models edit by patches. In the command line a subagent has a session of its 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
@@ -24,6 +25,11 @@ from synapse_hub.guard.dialects.claude import Claude
 
 # Tools that edit several files, and the argument that lists them.
 _SEVERAL = {"multi_replace_string_in_file": "replacements", "editfiles": "files"}
+# How a result ends if its command goes on: `<command with shellId: 0 is still running after 30 seconds. …>`, or
+# `<command started in background with shellId: 1>`. After an exit it ends with `<shellId: 0 completed with …>`.
+_GOES_ON = re.compile(r"<command [a-z ]*shellId: [^<>]*>\s*\Z")
+# How the prompt begins with which Copilot tells its model that such a command has ended.
+_OWN_PROMPT = "<system_notification>"
 
 
 class Copilot(Dialect):
@@ -67,13 +73,16 @@ class Copilot(Dialect):
         # Only the command line sends this spelling. VS Code has not been seen to ask.
         prompts = event == "preToolUse" and "toolName" in payload
         found = self.with_session(found, payload, event)._replace(prompts=prompts)
+        if found.prompt.startswith(_OWN_PROMPT):
+            found = found._replace(prompt="")
         tool = text(payload, "toolName", "tool_name").lower()
         given = payload.get("toolArgs") or payload.get("tool_input")
         if isinstance(given, str) and PATCH in given:
             return with_patch(found, given)
         known = tool in ("apply_patch", *_SEVERAL, *self.edits, *self.shells)
         if known:
-            return self.with_tool(found, tool, table(payload, "toolArgs", "tool_input"))
+            found = self.with_tool(found, tool, table(payload, "toolArgs", "tool_input"))
+            return found._replace(background=True) if found.command and _goes_on(payload) else found
         if tool.startswith("mcp"):
             return found
         return with_unknown_tool(
@@ -110,6 +119,14 @@ class CopilotLikeClaude(Copilot):
 
     def deny(self, reason: str) -> dict[str, Any]:
         return Claude().deny(reason)
+
+
+def _goes_on(payload: Mapping[str, Any]) -> bool:
+    """Does the tool's result say that its command still runs? Copilot waits only 30 seconds for one by default."""
+    result = payload.get("toolResult") or payload.get("tool_result")
+    if isinstance(result, dict):
+        result = result.get("textResultForLlm") or result.get("text_result_for_llm")
+    return isinstance(result, str) and bool(_GOES_ON.search(result))
 
 
 DIALECT = Copilot()
