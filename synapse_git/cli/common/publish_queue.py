@@ -7,7 +7,7 @@ import os
 import time
 from contextlib import suppress
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, process_calls
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
 from synapse_git.base.errors import SynapseError
@@ -16,8 +16,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.client import claiming, hub_client
 
 _ROUTE = "/v2/publish_queue"
-# Agents' commands mostly time out after two minutes.
-_PATIENCE_S = 90.0
+_MAX_WAIT_S = 90.0
 _POLL_S = 0.3
 
 
@@ -35,13 +34,14 @@ def _wait(context: Context, base: str) -> None:
     if context.prompted_in or not agent_names.by_agent(context.env):
         return
     with suppress(SynapseError):  # the queue only saves work, so no failure stops the command
+        caller = agent_names.who(None, context.hub, context.checkout.outer.git_dir)
         request: dict[str, object] = {
-            "agent": agent_names.who(None, context.hub, context.checkout.outer.git_dir),
+            "agent": caller,
             "root": repo_paths.to_wire(context.checkout.root),
             "process": claiming.process_id(os.getpid()),
             "base": repo_paths.to_wire(base),
         }
-        deadline = time.monotonic() + _PATIENCE_S
+        deadline = time.monotonic() + _patience_s(context, caller)
         announced = ""
         ahead = _ask(context, request, "join")
         while ahead:
@@ -56,6 +56,14 @@ def _wait(context: Context, base: str) -> None:
                 announced = names
             time.sleep(_POLL_S)
             ahead = _ask(context, request, "poll")
+
+
+def _patience_s(context: Context, agent: str) -> float:
+    """How long this call may wait. Half of its timeout is left for the tests that follow."""
+    call = process_calls.own(context.env, agent)
+    if call and call.timeout_s:
+        return min(call.timeout_s / 2, _MAX_WAIT_S)
+    return _MAX_WAIT_S
 
 
 def _why(ahead: list[str]) -> str:

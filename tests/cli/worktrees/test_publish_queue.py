@@ -24,13 +24,14 @@ _numbers = count()
 class Call:
     """An open call, whose TESTS run until `finish`. HOLD does the same, but does not count as a test run."""
 
-    def __init__(self, agent, line, *, within=(), **env):
+    def __init__(self, agent, line, *, within=(), timeout_ms=None, **env):
         self.agent = agent
         self._folder = folder = agent.box.home / f"call-{next(_numbers)}"
         hold = f"while [ -d {folder} ] && [ ! -e {folder}/$1 ]; do sleep 0.05; done"
         script = agent.box.write("hold", f"echo >>{folder}/before-$1; {hold}\n", cwd=folder)
         line = line.replace("TESTS", f"sh {script} tested").replace("HOLD", f"sh {script} released")
-        announced = agent.begin("Bash", {"command": line})
+        given = {"command": line} if timeout_ms is None else {"command": line, "timeout": timeout_ms}
+        announced = agent.begin("Bash", given)
         assert announced.ok or announced.question, announced  # the person approves
         shell = f"echo $$ >{folder}/pid; exec >{folder}/log 2>&1; eval {shlex.quote(line)}; echo $? >{folder}/status"
         agent.route.start_job([*within, "bash", "-c", shell], agent.shell_env | env)
@@ -203,11 +204,24 @@ def test_a_commit_that_needs_the_work_of_a_later_call_lets_it_pass(project):
 
 
 def test_after_its_time_a_call_goes_on_without_a_place(project):
-    impatient = patched_program(project, "_PATIENCE_S = 0.5")
+    impatient = patched_program(project, "_MAX_WAIT_S = 0.5")
     first = Call(writer(project), IN_CHECKOUT).until_testing()
     second = Call(writer(project), IN_CHECKOUT.replace("synapse-git land", f"{impatient} land")).until_testing()
     assert f"without waiting longer for {first.agent.name}" in second.read()
     Call(writer(project), IN_CHECKOUT).until_behind(first)
+
+
+def test_a_call_waits_for_half_of_its_timeout_and_90_seconds_at_most(project):
+    first = Call(writer(project), IN_CHECKOUT).until_testing()
+    hurried = Call(writer(project), IN_CHECKOUT, timeout_ms=1000).until_testing()
+    assert f"without waiting longer for {first.agent.name}" in hurried.read()
+
+    ahead = [first]
+    for timeout_ms, longest_s in ((None, 60), (600_000, 90)):
+        call = Call(writer(project), IN_CHECKOUT, timeout_ms=timeout_ms).until_behind(*ahead)
+        announced_s = int(call.read().partition("Waiting up to ")[2].split()[0])
+        assert longest_s - 20 < announced_s <= longest_s
+        ahead.append(call)
 
 
 def test_a_call_goes_on_if_the_hub_lacks_the_route(project):

@@ -21,6 +21,8 @@ class OpenCode(Dialect):
     }
     edits: ClassVar[Mapping[str, str]] = dict.fromkeys(("edit", "multiedit", "write"), "filePath path")
     shells = ("bash", "shell")
+    timeout_unit_s = 0.001
+    default_timeout_s = 120.0
     told = "context"
     silent_at_new_chat = True
     silent_at_exit = True  # under `opencode run`

@@ -30,6 +30,7 @@ class Pi(Dialect):
     }
     edits: ClassVar[Mapping[str, str]] = {"edit": "path", "write": "path"}
     shells = ("bash",)
+    timeout_unit_s = 1.0
     told = "context"
     reads_at_prompt = True
 

@@ -34,6 +34,8 @@ class Qwen(ClaudeShaped):
         "notebook_edit": "notebook_path",
     }
     shells = ("run_shell_command", "monitor")
+    timeout_unit_s = 0.001
+    default_timeout_s = 120.0
     hides_worktrees = True
     headless_arguments = ("-p", "--prompt", "--input-format", "--experimental-acp")
     silent_at_interrupt = True

@@ -1,0 +1,86 @@
+"""Agent programs stop a long command at a timeout, or report the end of its call while it goes on."""
+
+import shlex
+
+import pytest
+
+from synapse_hub.guard.dialects import DIALECTS
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.support.waiting import until
+
+STILL_RUNNING = (
+    "<command with shellId: 0 is still running after 30 seconds. The command is still running but hasn't produced "
+    "output yet. You will be automatically notified when it completes; if you need the command to complete end your "
+    "response with no tool calls to wait for the notification, or use stop_bash to stop it.>"
+)
+COMPLETED = "<shellId: 0 completed with exit code 0>"
+
+
+@pytest.mark.parametrize(
+    ("program", "tool", "given", "timeout_s"),
+    [
+        ("claude", "Bash", {}, 120),
+        ("claude", "Bash", {"timeout": 30_000}, 30),
+        ("claude", "Bash", {"run_in_background": True}, 0),
+        ("claude", "Bash", {"run_in_background": True, "timeout": 30_000}, 30),
+        *(("claude", "Bash", {"timeout": bad}, 120) for bad in ("soon", -1, float("nan"), 10**400, [])),
+        ("qwen", "run_shell_command", {}, 120),
+        ("opencode", "bash", {}, 120),
+        ("opencode", "shell", {"timeout": 0}, 0),
+        ("pi", "bash", {}, 0),
+        ("pi", "bash", {"timeout": 30}, 30),
+        ("codex", "Bash", {}, 0),
+        ("copilot", "bash", {"initial_wait": 30}, 0),
+        ("grok", "run_terminal_command", {"timeout": 30_000}, 0),  # it moves a long command to the background
+    ],
+)
+def test_timeout_of_a_command(program, tool, given, timeout_s):
+    payload = {"session_id": "s", "cwd": "/r", "tool_name": tool, "tool_input": {"command": "make", **given}}
+    event = DIALECTS[program].read(payload, "PreToolUse")
+    assert (event.command, event.timeout_s) == ("make", timeout_s)
+
+
+@pytest.mark.parametrize(
+    ("result", "goes_on"),
+    [
+        (STILL_RUNNING, True),
+        (f"some output\n{STILL_RUNNING}", True),
+        ("<command started in background with shellId: 1>", True),
+        ("<command started in detached background with shellId: 2>", True),
+        (COMPLETED, False),
+        (f"{STILL_RUNNING}\n{COMPLETED}", False),  # the command has printed a log of Copilot's
+        (None, False),
+    ],
+)
+def test_copilots_result_tells_whether_the_command_goes_on(result, goes_on):
+    call = {"sessionId": "s", "cwd": "/r", "toolName": "bash", "toolArgs": {"command": "make"}}
+    event = DIALECTS["copilot"].read(call | {"toolResult": {"textResultForLlm": result}}, "postToolUse")
+    assert event.background is goes_on
+
+
+def test_copilots_notice_of_a_commands_end_is_no_request():
+    def is_request(prompt):
+        return DIALECTS["copilot"].read({"sessionId": "s", "prompt": prompt}, "userPromptSubmitted").is_request
+
+    assert is_request("run the tests")
+    assert not is_request('<system_notification>\nShell command "tests" (shellId: 0) has completed successfully.')
+
+
+def test_copilot_commits_what_its_command_wrote_after_the_call_returned(box):
+    box.cwd = box.init("repo")
+    box.done("synapse-git", "install")
+    box.done("synapse-git", "agents", "install", "copilot", "--user")
+    agent = SimulatedAgent.started(box, box.cwd, program="copilot", route=OwnProcess)
+    started, release, status = (box.home / name for name in ("started", "release", "status"))
+    hold = box.write("hold", f"touch {started}; until [ -e {release} ]; do sleep 0.05; done\n", cwd=box.home)
+    line = f"sh {hold}; echo late >late.txt; synapse-git commit -m late"
+    call = agent.begin_command(line)
+    agent.route.start_job(["bash", "-c", f"eval {shlex.quote(line)}; echo $? >{status}"], agent.shell_env)
+    until(started.exists)
+    agent.end(call, toolResult={"resultType": "success", "textResultForLlm": STILL_RUNNING})
+
+    release.touch()
+
+    assert until(lambda: status.exists() and status.read_text()) == "0\n"
+    assert box.done("git", "show", "--format=%s", "--name-only").split() == ["late", "late.txt"]
