@@ -73,7 +73,7 @@ class FirstVisits:
         if _GOES_ELSEWHERE.search(line):
             with suppress(TooComplex, SynapseError, OSError):
                 for command in read(line, event.directory):
-                    if (made := made_checkout(command)) and programs.git_verb(command) != "worktree":
+                    if (made := made_checkout(command)) and programs.git_verb(command) in ("init", "clone"):
                         setup_scope.mark(self._env, f"{made}/.git", LeftAlone.MADE_BY_AGENT)
                     elif not programs.only_reads(command) and not command.new_checkouts:
                         directories.append(table.step_of(command).directory)

@@ -13,7 +13,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.sessions.notices import Notices
-from synapse_hub.guard.shell.model.effects import Removes, RemovesWorktree, Step
+from synapse_hub.guard.shell.model.effects import EndsPullRequest, Removes, RemovesWorktree, Step
 
 _TOLD = "repointed "
 
@@ -30,7 +30,8 @@ def tell_person(notices: Notices, agent: str, here: Checkout) -> None:
 
 def check_removal(notices: Notices, run: HookRun, steps: Sequence[Step]) -> None:
     """Refuse once to remove or move such a worktree. Raises: Denied, CheckoutError."""
-    removing = [step for step in steps if any(isinstance(one, Removes | RemovesWorktree) for one in step.effects)]
+    removals = (Removes, RemovesWorktree, EndsPullRequest)
+    removing = [step for step in steps if any(isinstance(effect, removals) for effect in step.effects)]
     effects = [effect for step in resolve.settled(removing) for effect in step.effects]
     paths = [path for effect in effects if isinstance(effect, Removes) for path in effect.paths]
     folders = [os.path.realpath(path) for path in paths if os.path.isdir(path)]

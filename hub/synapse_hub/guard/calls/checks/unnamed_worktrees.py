@@ -27,7 +27,7 @@ def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:
         here = scene.checkout(directory) if directory else scene.home
         for root in file_lookups.worktree_roots(here)[1:] if here else ():
             fits = any(fnmatchcase(os.path.basename(root), pattern) for pattern in patterns)
-            if fits and _would_harm(scene, root):
+            if fits and verdict_on_removal(scene, root) is not Verdict.ALLOW:
                 yield Finding(name, UnnamedTargets("worktrees", (root,)))
                 return
 
@@ -61,7 +61,8 @@ def _removes_listed_folders(command: Command, listings: Sequence[Command]) -> bo
     return is_fed and arguments(command.words[1:], "").has("r", "R", "recursive")
 
 
-def _would_harm(scene: Scene, root: str) -> bool:
+def verdict_on_removal(scene: Scene, root: str) -> Verdict:
+    """Judge the forced removal of the worktree at ``root``. Raises: CheckoutError."""
     facts = file_lookups.removed(scene, Removes((os.path.realpath(root),), by_name=False))
     decision = decide(objections.collect(Finding("", fact) for fact in facts), can_confirm=True)
-    return decision.verdict is not Verdict.ALLOW
+    return decision.verdict

@@ -42,6 +42,7 @@ from synapse_hub.guard.shell.model.effects import (
     RemovesWorktree,
     Replays,
     Requires,
+    ResetsToRemote,
     Rewinds,
     Rewrites,
     RunsAlias,
@@ -94,7 +95,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return [place for one in (*then, *otherwise) for place in _endangered(one, directory)]
         case Discards() | Cleans() | GivesUp() | TakesStash() | MovesBranch() | ForcePushes() | RemovesWorktree():
             return [directory]
-        case EndsPullRequest() | Sparsifies() | Rewrites(drops=True):
+        case EndsPullRequest() | ResetsToRemote() | Sparsifies() | Rewrites(drops=True):
             return [directory]
         case Unknown(may_discard=True):
             return [""]

@@ -15,9 +15,11 @@ from synapse_hub.guard.rules.verdicts.decision import Decision, Ruling
 from synapse_hub.guard.rules.verdicts.objections import Final
 from synapse_hub.guard.rules.wording import advice, git_changes, holder_advice, phrases, reasons, repeated_commits
 from synapse_hub.guard.rules.wording.holder_advice import SCOPE_CONFLICT, Reader
+from synapse_hub.guard.shell.git.forge_commands import DELETING_MERGE
 
 # A wait ends with the turns of these files' writers, so it need not name every file.
 _MAX_AWAITED_FILES = 10
+KEEP_THE_BRANCH = "To merge the pull request and change nothing here, leave out --delete-branch."
 
 
 def explain(decision: Decision, reader: Reader) -> Explanation:
@@ -46,6 +48,8 @@ def _of_ruling(ruling: Ruling, reader: Reader) -> Explanation:
         part = part._replace(code=SCOPE_CONFLICT)  # the code of a refusal that is about the claim on those lines
     if isinstance(objection.fact, NamedWork) and ruling.verdict is Verdict.FINAL:
         part = part._replace(code="NOT_OWNER")
+    if objection.finding.command == DELETING_MERGE:  # gh has none of the options that a correction adds
+        return part._replace(ways=(KEEP_THE_BRANCH, *part.ways))
     correction = objection.finding.correction
     if correction and ruling.why is Final.NEEDS_CORRECTION:
         return part._replace(ways=(advice.corrected(correction),))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from synapse_hub.guard.shell.files.programs import GIT_VALUED
+from synapse_hub.guard.shell.git import forge_commands
 from synapse_hub.guard.shell.model.command import Command, Word, joined
 from synapse_hub.guard.shell.model.options import arguments
 
@@ -15,9 +16,9 @@ _VALUED = (
 
 
 def made_checkout(command: Command) -> str:
-    """The top of the checkout that ``git init``, ``clone`` or ``worktree add`` makes, '' if there is none."""
+    """The top of the checkout that ``git init``, ``clone``, ``worktree add`` or ``gh`` makes, '' if there is none."""
     if command.program != "git":
-        return ""
+        return forge_commands.new_worktree(command)
     own = arguments(command.words[1:], GIT_VALUED, leading=True)
     target: Word
     match arguments(own.operands, _VALUED).operands:

@@ -404,9 +404,23 @@ class EndsPullRequest:
     """The local branch of a pull request is deleted.
 
     ``branch``: '' for the current one, and `UNKNOWN_REVISION` if only the forge or the shell knows it.
+    ``removes_worktree``: another linked worktree that has the branch goes too, unless it has uncommitted changes.
     """
 
     branch: str
+    removes_worktree: bool = False
+
+
+@dataclass(frozen=True)
+class ResetsToRemote:
+    """A local branch is reset to the remote's branch of that name.
+
+    ``branch``: '' for main, and `UNKNOWN_REVISION` if only the forge or the shell knows it.
+    ``checks_out``: the branch is checked out first, so the files are reset even if it is not the current one.
+    """
+
+    branch: str
+    checks_out: bool = False
 
 
 @dataclass(frozen=True)
@@ -457,7 +471,16 @@ InCheckout: TypeAlias = (
 )
 """These are judged in the checkout in which their command runs."""
 Unsettled: TypeAlias = (
-    IfPath | IfConfigured | IfTurnedOff | RemovesWorktree | EndsPullRequest | Sparsifies | Tidies | Prepares | RunsAlias
+    IfPath
+    | IfConfigured
+    | IfTurnedOff
+    | RemovesWorktree
+    | EndsPullRequest
+    | ResetsToRemote
+    | Sparsifies
+    | Tidies
+    | Prepares
+    | RunsAlias
 )
 """`rules.commands.resolve` replaces these with others."""
 Effect: TypeAlias = (

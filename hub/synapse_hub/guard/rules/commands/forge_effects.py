@@ -1,0 +1,106 @@
+"""Express what ``gh`` does to a local branch as the Git commands that it runs.
+
+The forge is not asked. So a pull request's number stands for the current branch, if that can have a pull request.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from synapse_git.base import layout
+from synapse_git.repo import checkout, mainlines
+from synapse_git.repo.branch_refs import FETCHED, LOCAL
+from synapse_git.repo.mainlines import Mainlines
+from synapse_hub.guard.rules.model.line_refs import LineRefs
+from synapse_hub.guard.rules.model.present_refs import PresentRefs
+from synapse_hub.guard.rules.model.ref_steps import RefSteps
+from synapse_hub.guard.shell.model.effects import (
+    UNKNOWN_REVISION,
+    Discards,
+    Effect,
+    EndsPullRequest,
+    MovesBranch,
+    MovesHead,
+    Removes,
+    Requires,
+    ResetsToRemote,
+    Rewinds,
+    Step,
+)
+
+# The remotes that gh prefers, in its order.
+_PREFERRED_REMOTES = ("upstream", "github", "origin")
+
+
+def settle(step: Step, effect: EndsPullRequest | ResetsToRemote, earlier: Sequence[Step]) -> Iterator[Effect]:
+    """Replace ``effect`` with those of Git. ``earlier``: the settled steps before ``step``. Raises: CheckoutError."""
+    if not os.path.isdir(step.directory) or not layout.is_below_guard(step.directory):
+        return
+    root = layout.root_around(step.directory)
+    git_dir = checkout.at(root)
+    steps = RefSteps(LineRefs(PresentRefs(root, git_dir), {}))
+    for before in earlier:
+        if before.directory and layout.root_around(before.directory) == root:
+            steps.apply(before)
+    lines = mainlines.read(checkout.shared(git_dir))
+    if isinstance(effect, ResetsToRemote):
+        yield from _reset(effect, lines, steps.refs)
+    else:
+        yield from _deletion(effect, lines, steps.refs, git_dir)
+
+
+def other_worktrees(git_dir: str) -> dict[str, str]:
+    """Map each branch that another linked worktree has checked out to the real path of that worktree."""
+    roots = {}
+    for other in checkout.every(checkout.shared(git_dir))[1:]:
+        with suppress(OSError):
+            if not os.path.samefile(other, git_dir) and (branch := checkout.branch(other)):
+                roots[branch] = os.path.realpath(checkout.linked(other))
+    return roots
+
+
+def may_have_pull_request(lines: Mainlines, refs: LineRefs, branch: str) -> bool:
+    """True for a pushed branch other than main, and also where a push leaves no trace."""
+    if not branch or (lines.main and lines.main.name == branch):
+        return False
+    # A branch that was begun at origin/main tracks that, whether or not it has been pushed.
+    upstream = lines.setting(branch, "merge").removeprefix(LOCAL)
+    if (upstream and not lines.is_long_lived(upstream)) or not lines.tracks_pushes(branch):
+        return True
+    return any(refs.ref(f"{FETCHED}{remote}/{branch}") for remote in lines.remotes)
+
+
+def _deletion(effect: EndsPullRequest, lines: Mainlines, refs: LineRefs, git_dir: str) -> Iterator[Effect]:
+    """Leave the branch or remove its worktree, and then delete it as ``git branch -D`` does."""
+    branch = _selected(effect.branch, lines, refs)
+    if not branch:
+        return  # an earlier switch is judged, and the check after the call sees what was deleted
+    if branch == refs.current:
+        yield MovesHead("switch")
+    elif effect.removes_worktree and (root := other_worktrees(git_dir).get(branch)):
+        yield Removes((root,))
+        yield Requires("clean worktree")
+    yield MovesBranch(branch)
+
+
+def _reset(effect: ResetsToRemote, lines: Mainlines, refs: LineRefs) -> Iterator[Effect]:
+    """Reset the current branch as ``git reset --hard`` does, and any other as ``git branch --force`` does."""
+    branch = _selected(effect.branch, lines, refs) if effect.branch else lines.local_main
+    is_current = bool(branch) and branch == refs.current
+    if is_current or effect.checks_out:
+        yield Discards()
+    if branch:
+        fetched = (f"{remote}/{branch}" for remote in (*_PREFERRED_REMOTES, *lines.remotes))
+        target = next((name for name in fetched if refs.ref(FETCHED + name)), UNKNOWN_REVISION)
+        yield Rewinds(target, with_content=True) if is_current else MovesBranch(branch, target)
+
+
+def _selected(named: str, lines: Mainlines, refs: LineRefs) -> str:
+    """Choose the branch that a command means, or '' if there is no telling. An empty ``named`` is the current one."""
+    if named not in ("", UNKNOWN_REVISION):
+        return named
+    if not refs.is_certain or refs.current == UNKNOWN_REVISION:
+        return ""
+    return refs.current if not named or may_have_pull_request(lines, refs, refs.current) else ""
