@@ -73,6 +73,8 @@ class Copilot(Dialect):
         # Only the command line sends this spelling. VS Code has not been seen to ask.
         prompts = event == "preToolUse" and "toolName" in payload
         found = self.with_session(found, payload, event)._replace(prompts=prompts)
+        if found.moment is Moment.END:
+            found = found._replace(awaits_jobs=payload.get("reason") == "complete")
         if found.prompt.startswith(_OWN_PROMPT):
             found = found._replace(prompt="")
         tool = text(payload, "toolName", "tool_name").lower()

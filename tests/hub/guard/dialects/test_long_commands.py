@@ -4,6 +4,8 @@ import shlex
 
 import pytest
 
+from synapse_git.agents import agent_names
+from synapse_git.agents.actor import OVER
 from synapse_hub.guard.dialects import DIALECTS
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
@@ -67,20 +69,48 @@ def test_copilots_notice_of_a_commands_end_is_no_request():
     assert not is_request('<system_notification>\nShell command "tests" (shellId: 0) has completed successfully.')
 
 
+class LateCommit:
+    """A Copilot whose call has returned. Its command waits for `finish`, and then writes a file and commits it."""
+
+    def __init__(self, box):
+        box.cwd = box.init("repo")
+        box.done("synapse-git", "install")
+        box.done("synapse-git", "agents", "install", "copilot", "--user")
+        self.agent = agent = SimulatedAgent.started(box, box.cwd, program="copilot", route=OwnProcess)
+        started, self._release, self._status = (box.home / name for name in ("started", "release", "status"))
+        hold = box.write("hold", f"touch {started}; until [ -e {self._release} ]; do sleep 0.05; done\n", cwd=box.home)
+        line = f"sh {hold}; echo late >late.txt; synapse-git commit -m late"
+        call = agent.begin_command(line)
+        agent.route.start_job(["bash", "-c", f"eval {shlex.quote(line)}; echo $? >{self._status}"], agent.shell_env)
+        until(started.exists)
+        agent.end(call, toolResult={"resultType": "success", "textResultForLlm": STILL_RUNNING})
+
+    def finish(self):
+        """Let the command run to its end, and return its exit status."""
+        self._release.touch()
+        return int(until(lambda: self._status.exists() and self._status.read_text()))
+
+
+def open_sessions(box):
+    return [session.name for session in agent_names.sessions(box.env) if session.pid != OVER]
+
+
 def test_copilot_commits_what_its_command_wrote_after_the_call_returned(box):
-    box.cwd = box.init("repo")
-    box.done("synapse-git", "install")
-    box.done("synapse-git", "agents", "install", "copilot", "--user")
-    agent = SimulatedAgent.started(box, box.cwd, program="copilot", route=OwnProcess)
-    started, release, status = (box.home / name for name in ("started", "release", "status"))
-    hold = box.write("hold", f"touch {started}; until [ -e {release} ]; do sleep 0.05; done\n", cwd=box.home)
-    line = f"sh {hold}; echo late >late.txt; synapse-git commit -m late"
-    call = agent.begin_command(line)
-    agent.route.start_job(["bash", "-c", f"eval {shlex.quote(line)}; echo $? >{status}"], agent.shell_env)
-    until(started.exists)
-    agent.end(call, toolResult={"resultType": "success", "textResultForLlm": STILL_RUNNING})
-
-    release.touch()
-
-    assert until(lambda: status.exists() and status.read_text()) == "0\n"
+    assert LateCommit(box).finish() == 0
     assert box.done("git", "show", "--format=%s", "--name-only").split() == ["late", "late.txt"]
+
+
+def test_headless_copilot_keeps_its_session_while_it_waits_for_a_command(box):
+    command = LateCommit(box)
+    command.agent.end_session(reason="complete")
+    assert command.finish() == 0
+    assert box.done("git", "show", "--format=%s", "--name-only").split() == ["late", "late.txt"]
+
+    command.agent.route.stop_jobs()
+    command.agent.end_session(reason="complete")
+    assert open_sessions(box) == []
+
+
+def test_copilots_session_ends_at_an_exit_beside_its_command(box):
+    LateCommit(box).agent.end_session(reason="user_exit")
+    assert open_sessions(box) == []
