@@ -23,7 +23,7 @@ from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, EndsPullRequ
 
 
 def check(scene: Scene, commands: Sequence[Command]) -> None:
-    """Raises: Denied, CheckoutError."""
+    """Refuse such a merge among ``commands``. Raises: Denied, CheckoutError."""
     for command in commands:
         step = forge_commands.forge_step(command)
         if not step or EndsPullRequest(UNKNOWN_REVISION, removes_worktree=True) not in step.effects:
