@@ -1,5 +1,6 @@
 """Agent programs stop a long command at a timeout, or report the end of its call while it goes on."""
 
+import json
 import shlex
 
 import pytest
@@ -81,9 +82,12 @@ class LateCommit:
         hold = box.write("hold", f"touch {started}; until [ -e {self._release} ]; do sleep 0.05; done\n", cwd=box.home)
         line = f"sh {hold}; echo late >late.txt; synapse-git commit -m late"
         call = agent.begin_command(line)
-        agent.route.start_job(["bash", "-c", f"eval {shlex.quote(line)}; echo $? >{self._status}"], agent.shell_env)
+        agent.route.start_job(
+            ["bash", "-c", f"eval {shlex.quote(line)}; echo $? >{self._status}"], {"COPILOT_CLI": "1"}
+        )
         until(started.exists)
-        agent.end(call, toolResult={"resultType": "success", "textResultForLlm": STILL_RUNNING})
+        returned = call.payload | {"toolResult": {"resultType": "success", "textResultForLlm": STILL_RUNNING}}
+        agent.fire("postToolUse", json.dumps(returned).encode(), "bash")  # `end` would send Claude Code's form
 
     def finish(self):
         """Let the command run to its end, and return its exit status."""
