@@ -20,6 +20,7 @@ _MARKED = re.compile(rb"[ \t]*(#+|=+)[ \t]+\S")
 _RULE = re.compile(rb"[ \t]*([-=~^*+#\"'])\1{2,}\s*$")
 # "**Fixed**", "[Fixed]" or "Bug fixes:".
 _LABEL = re.compile(rb"(\*\*[^*]+\*\*:?|\[[^]]+\]|(\w+ ){0,3}\w+:)\s*$")
+_USUAL_CATEGORY = re.compile(rb"\b(added|changed|deprecated|removed|fixed|security|fixes|features|improvements)\b")
 # An anchor or the address of a link: ".. _v1:", "<a name=…>" or "[1.0]: https://…".
 _LINK_TARGET = re.compile(rb"\.\. _|<a |\[[^]]+\]: ")
 _SEPARATOR_LEVEL, _LABEL_LEVEL, _PROSE_LEVEL = 0, 10, 11
@@ -47,6 +48,16 @@ class LogSection:
     def is_category(self) -> bool:
         """True for a heading such as "Fixed", and false for a release or prose."""
         return not self.is_release and _SEPARATOR_LEVEL < self.level < _PROSE_LEVEL
+
+    @property
+    def is_prose(self) -> bool:
+        """True for any other line outside a list, such as a sentence or the fence of a code block."""
+        return self.level == _PROSE_LEVEL
+
+    @property
+    def is_unusual_label(self) -> bool:
+        """True for a line such as "To migrate:", which may be a heading or a part of the entry above it."""
+        return self.level == _LABEL_LEVEL and not _USUAL_CATEGORY.search(self.title)
 
     def lines(self) -> Iterator[bytes]:
         yield from (*self.gap, *self.heading, *self.entries)

@@ -173,3 +173,16 @@ def test_headings_that_do_not_fit_together_are_a_conflict(ours, theirs):
 def test_a_side_that_converts_all_line_ends_is_a_conflict():
     ours, theirs = (f"## Unreleased\n\n- {entry}\n\n{OLD}" for entry in "AB")
     assert merged("## Unreleased\n\n" + OLD, ours.replace("\n", "\r\n"), theirs) is None
+
+
+@pytest.mark.parametrize(
+    ("ours", "theirs"),
+    [
+        ("- A\n\n```diff\n- a()\n```\n", "- B\n\n```diff\n- b()\n```\n"),
+        ("- A\nContributed by Ann.\n", "- B\nContributed by Ann.\n"),
+        ("- A\n\nTo migrate:\n\n- rename it\n", "- B\n"),
+    ],
+)
+def test_an_entry_that_goes_on_without_indentation_is_a_conflict(ours, theirs):
+    top = "## Unreleased\n\n- Earlier\n"
+    assert merged(f"{top}\n{OLD}", f"{top}{ours}\n{OLD}", f"{top}{theirs}\n{OLD}") is None
