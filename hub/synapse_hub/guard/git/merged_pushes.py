@@ -58,7 +58,7 @@ def _remark(known: Bases, target: RemoteBranch, old: str, new: str, last_pushed:
     was_merged = last_pushed not in ("", new) and _is_merged(known, target.name, last_pushed)
     if not was_merged and not _had_remote_branch(known, target):
         return ""
-    return f"The remote had deleted the branch {name}. If it was merged, your new commits need a new pull request."
+    return f"The branch {name} was not on the remote. If it was merged, your new commits need a new pull request."
 
 
 def _had_remote_branch(known: Bases, target: RemoteBranch) -> bool:

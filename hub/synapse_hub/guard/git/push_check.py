@@ -52,9 +52,10 @@ class PushCheck:
         _check_lfs_upload(call, here)
         policy = guard_settings.of(here)
         leaving, known = _pushed(call.lines)
-        if known and not overrides.reason(call.env):
+        if not overrides.reason(call.env):
             self._check_stopped_rebase(call, here)
-            self._check_forced(call, here)
+            if known:
+                self._check_forced(call, here)
         self._note_pusher(call, here)
         if policy.pre_push == "off" or not leaving or not (here.tree() or here.namespace()):
             return []

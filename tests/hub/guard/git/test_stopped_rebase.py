@@ -43,3 +43,8 @@ def test_an_agent_may_push_a_named_branch_and_the_person_may_push_head(box, repo
 def test_a_running_rebase_may_push_each_commit(box, repo, agent):
     agent.run("git rebase side --exec 'git push -q origin HEAD:refs/heads/task'")
     assert pushed(box, repo, "task") == ["n", "first"]
+
+
+def test_head_is_not_pushed_to_a_new_branch_either(agent):
+    refused = agent.run("git rebase main | tail -1 && git push -q origin HEAD:refs/heads/new", check=False)
+    assert "a rebase is unfinished here" in refused.result.err

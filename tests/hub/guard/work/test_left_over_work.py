@@ -29,6 +29,7 @@ def writers(box):
 @pytest.mark.parametrize("removal", ["true", "rm src/b.py", "git rm -q src/b.py"])
 def test_the_advised_stash_names_its_files(box, repo, claude, removal):
     evening = claude("evening")
+    evening.run("echo staged >src/a.py; git add src/a.py")
     evening.append("src/a.py")
     evening.run(removal)
     evening.exit()
@@ -37,6 +38,7 @@ def test_the_advised_stash_names_its_files(box, repo, claude, removal):
     box.write("notes.md")
     morning.run(asked.partition("which needs no yes:  ")[2].splitlines()[0])
     assert box.done("git", "status", "--porcelain").splitlines() == ["?? notes.md"]
+    assert box.done("git", "show", "stash^2:src/a.py") == "staged\n"
 
 
 def test_it_keeps_its_name_and_task(box, morning):
