@@ -42,7 +42,7 @@ class RefMove(NamedTuple):
         """Was the commit made by this step, and not only reached by a reset, a switch or a pull?"""
         if self.rebased_onto or ": Merge made by " in self.message:
             return True
-        return self.message.startswith((*COMMITTING, "land: Merge"))
+        return self.message.startswith((*COMMITTING, "land: Merge")) and self.message != "cherry-pick: fast-forward"
 
 
 def read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[RefMove]]:

@@ -37,7 +37,7 @@ def by_branch(repository: str, roots: Mapping[str, str]) -> dict[str, Item]:
     directory, items = checkout.work_tree(repository, os.environ), {}
     conflicts = trial_merge.conflicting_paths(directory, repository, git_config.cached(repository).settings, pairs)
     for branch, paths in zip(candidates, conflicts, strict=True):
-        if paths and not _is_merged(known, branch) and not known.origins.is_copy(branch.local.name):
+        if paths and not _is_merged(known, branch) and _is_own_proposal(known, branch):
             items[branch.local.short] = _item(repository, roots.get(branch.local.short, ""), branch, paths)
     return items
 
@@ -58,10 +58,20 @@ def _pushed_branches(known: Bases, roots: Mapping[str, str]) -> Iterator[_Pushed
 
 
 def _is_merged(known: Bases, branch: _PushedBranch) -> bool:
-    """Has the base got what was pushed, on the remote or by a local landing? Git often cannot merge that again."""
+    """Has the base got the branch, on the remote or by a local landing? Git often cannot merge that again."""
     bases = [branch.base, *known.of(branch.local.name, branch.local.commit).line.refs]
     common_dir = known.mainlines.common_dir
-    return any(merged_branches.has_changes_of(common_dir, base.commit, branch.pushed.commit) for base in bases)
+    tips = {branch.pushed.commit, branch.local.commit}
+    return any(merged_branches.has_changes_of(common_dir, base.commit, tip) for base in bases for tip in tips)
+
+
+def _is_own_proposal(known: Bases, branch: _PushedBranch) -> bool:
+    """False for a copy of somebody's branch, and for one that is stacked on a branch that may be its real base."""
+    from synapse_git.merging import inherited_commits  # `status` starts sooner without it
+
+    local, _, base = branch
+    commits = inherited_commits.unmerged(known.mainlines.common_dir, local.name, local.commit, base.name, base.commit)
+    return not known.origins.is_copy(local.name) and not any(commit.is_pushed for commit in commits)
 
 
 def _item(repository: str, root: str, branch: _PushedBranch, paths: Sequence[str]) -> Item:

@@ -110,6 +110,27 @@ def test_a_stacked_branch_is_merged_with_its_chosen_base(project, remote, cart):
     assert [item["text"].split()[0] for item in needs(project)] == ["cart"]
 
 
+def test_a_branch_on_a_colleagues_branch_is_not_updated_from_main(project, remote, cart):
+    remote.colleague("git switch -qc big; echo >big; git add big; git commit -qm big; git push -qu origin big")
+    project.sh("git fetch -q; git rebase -q origin/big; git push -qu origin cart", cart)
+    move_main(project, remote)
+    assert [item["text"] for item in needs(project) if "is pushed" in item["text"]] == []
+    assert land_all(project, remote)["cart"]["status"] == "skipped"
+
+
+def test_the_item_ends_when_land_finds_that_main_has_the_branch(project, remote, cart):
+    project.sh("git push -qu origin cart")
+    move_main(project, remote, "printf -- '- theirs\\n- cart\\n' >>CHANGELOG.md")
+    assert land_all(project, remote)["cart"]["status"] == "already"
+    assert needs(project) == []
+
+
+def test_the_advice_for_a_conflict_switches_to_a_branch_without_a_worktree(project, remote, cart):
+    project.sh(f"echo mine >shared.txt; git commit -qam shared; cd ../repo; git worktree remove {cart}", cart)
+    move_main(project, remote, "echo theirs >shared.txt")
+    assert remote.land("cart")["fix"].endswith("git switch cart && git rebase origin/main")
+
+
 def test_all_updates_only_the_pushed_branches_that_git_cannot_merge(project, remote, cart):
     project.branch("clean")
     project.sh("git push -qu origin cart clean")
@@ -155,7 +176,7 @@ def test_an_agent_hears_that_its_pushed_branch_is_gone(project, remote, agent_in
     remote.colleague(SQUASH)
     remote.sh("git branch -qD cart")
     project.sh(fetch)
-    assert "had deleted the branch cart" in agent.run(f"{MORE}; {push}").told
+    assert "cart was not on the remote" in agent.run(f"{MORE}; {push}").told
     assert remote.branches()["cart"] == project.at("cart")
 
 
@@ -238,6 +259,22 @@ def test_tidy_keeps_the_ref_that_proves_the_merge_of_a_worktree_in_use(project, 
     (cart / "draft.txt").unlink()
     assert tidy(project) == {"cart": "removed"}
     assert project.sh("git for-each-ref refs/remotes/origin/cart") == ""
+
+
+def test_tidy_keeps_the_only_ref_to_a_reviewers_unmerged_commit(project, remote, cart):
+    project.sh("git push -qu origin cart", cart)
+    remote.colleague("echo >review.txt", "cart")
+    project.sh("git fetch -q")
+    remote.sh("git branch -qD cart")
+    tidy(project)
+    assert "review.txt" in project.files("origin/cart")
+
+
+def test_tidy_keeps_the_ref_of_a_branch_that_is_pushed_to_a_fork(project, remote, cart):
+    project.sh(f"git clone -q --bare {remote.root} ../fork.git; git remote set-url --push origin $PWD/../fork.git")
+    project.sh("git push -qu origin cart")
+    tidy(project)
+    assert project.at("origin/cart") == project.at("cart")
 
 
 def test_tidy_prunes_nothing_if_the_remote_is_out_of_reach(project, remote, cart):

@@ -95,6 +95,14 @@ def test_an_idle_agent_counts_only_with_work_of_its_own(project, cart, has_file,
     agent.exit()
 
 
+@pytest.mark.parametrize(("edit", "stops"), [("echo secret >>NEWS", False), ("true", True)])
+def test_an_edit_that_git_status_hides_counts_as_uncommitted(project, cart, edit, stops):
+    conflict(project, cart)
+    before = project.sh(f"git update-index --assume-unchanged NEWS; {edit}; cat NEWS", cart)
+    assert rebase(project, cart)["fix"].startswith("Nothing has changed") is not stops
+    assert project.sh("cat NEWS", cart) == before
+
+
 def test_a_later_commit_may_reword_its_changelog_entry(project, cart):
     commit(project, cart, "echo '- mine' >>NEWS")
     commit(project, cart, "printf -- '- old\\n- mine, reworded\\n' >NEWS")

@@ -50,6 +50,7 @@ def test_the_push_is_printed_after_a_conflict_and_spares_a_newer_commit(project,
     ("script", "why"),
     [
         (f"{COLLEAGUE}; git pull -q origin cart", "not known to have been made in this clone"),
+        (f"{COLLEAGUE}; git fetch -q; git cherry-pick --ff --allow-empty origin/cart", "not known to have been made"),
         (f"{COLLEAGUE}; git fetch -q", "has commits which cart lacks"),
         ("git push -q origin cart:other", "others may build on that"),
         ("git branch lower; git push -q origin :cart lower", "others may build on that"),
@@ -82,6 +83,24 @@ def test_another_agents_pushed_commit_is_rewritten_only_after_its_session_has_en
     other.exit()
     assert advised_push(agent.run(REBASE).result.text)
     agent.exit()
+
+
+def test_the_advised_copy_can_be_pushed(project, cart):
+    conflict(project, cart)
+    project.sh("git push -qu origin cart; echo edit >>NEWS", cart)
+    rebasing, pushing = (line.partition(":  ")[2] for line in rebase(project, cart)["fix"].splitlines()[1:])
+    project.sh(f"! ({rebasing}); cd ../cart-*; echo both >n; git add n; GIT_EDITOR=true git rebase --continue", cart)
+    project.sh(pushing, cart)
+    assert project.sh("git -C ../up show cart:n") == "both"
+
+
+def test_the_push_is_printed_even_if_the_next_rebase_is_refused(project, cart):
+    conflict(project, cart)
+    project.sh(f"git push -q origin cart; ! {REBASE}; echo both >n; git add n; echo mine >later", cart)
+    upstream(project, "echo theirs >later")
+    outcome = rebase(project, cart)
+    assert outcome["reason"] == "in_the_way"
+    assert advised_push("\n".join(outcome["notes"])).startswith("git push --force-with-lease=cart:")
 
 
 def test_land_merges_any_fetched_base_but_not_into_main(project, cart):

@@ -65,8 +65,8 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
                 output.flush()
         stack.close()  # landings need not wait for the remote's answer
         # Only now, since a remote-tracking ref may be the proof that its branch is merged.
-        kept = {verdict.branch.name for verdict in verdicts if verdict.kept}
-        notes += pruning.prune(here, network, pushed_copies, kept)
+        removed = {verdict.branch.name for verdict in verdicts if not verdict.kept}
+        notes += pruning.prune(here, network, pushed_copies, removed)
     if context.json:
         documents = [_document(verdict, dry_run=dry_run) for verdict in verdicts]
         output.structure({"main": found.into, "branches": documents, "notes": notes})

@@ -7,6 +7,7 @@ Everything here goes by the last fetch. So does the push, which fails if the rem
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.storage import makers
@@ -26,8 +27,21 @@ class NotOwn(Exception):
     """The commits may not be rewritten. The text names one of them, and says why."""
 
 
-def forced_push(here: Checkout, branch: Branch, pushed: Sequence[str], caller: Applicant) -> str:
-    """Return the arguments of the Git command that replaces the ``pushed`` commits. Raises: NotOwn, CheckoutError."""
+class ForcedPush(NamedTuple):
+    """The push that replaces the remote branch ``target``, as long as that is still at the commit ``tip``."""
+
+    target: RemoteBranch
+    tip: str
+
+    def arguments(self, source: str) -> str:
+        """Spell the arguments of the Git command that pushes the branch or commit ``source``."""
+        name = self.target.name
+        words = [f"--force-with-lease={name}:{self.tip}", self.target.remote, f"{source}:{name}"]
+        return " ".join(["push", *map(texts.shell, words)])
+
+
+def forced_push(here: Checkout, branch: Branch, pushed: Sequence[str], caller: Applicant) -> ForcedPush:
+    """Return the push that replaces the ``pushed`` commits. Raises: NotOwn, CheckoutError."""
     found = ref_lists.tips(here.root, FETCHED, containing=pushed)
     holders = {ref: tip for ref, tip in found.items() if not ref.endswith("/HEAD")} or found
     ref, tip = next(iter(holders.items()))
@@ -37,9 +51,7 @@ def forced_push(here: Checkout, branch: Branch, pushed: Sequence[str], caller: A
     elif not ancestry.contains(here.common_dir, branch.commit, tip):
         why = f"that has commits which {branch.shown} lacks"
     elif not (why := _why_not_own(here, branch, pushed, caller)):
-        source = "HEAD" if branch.is_detached else branch.name
-        words = [f"--force-with-lease={target.name}:{tip}", target.remote, f"{source}:{target.name}"]
-        return " ".join(["push", *map(texts.shell, words)])
+        return ForcedPush(target, tip)
     names = texts.few([repo_paths.show(ref.removeprefix(FETCHED)) for ref in holders])
     raise NotOwn(f"that would rewrite {pushed[0][:10]}, which is pushed to {names}, and {why}")
 

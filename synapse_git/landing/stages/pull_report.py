@@ -35,9 +35,10 @@ def failures_in(outcome: Outcome) -> Iterator[None]:
         detail = f"a file operation has failed: {error.strerror}"
         outcome.failure = NotLanded(Reason.GIT, detail, "Is the disk full? Mend that, then land again")
     if outcome.failure:
-        outcome.status = Status.FAILED
-        if not isinstance(outcome.failure, stopped_rebase.Stopped):  # the notes of a stopped rebase still hold
+        # The notes still hold for a rebase that has stopped, and for an earlier one that this command has finished.
+        if not isinstance(outcome.failure, stopped_rebase.Stopped) and outcome.status is not Status.LANDED:
             outcome.notes, outcome.commits = [], ()
+        outcome.status = Status.FAILED
 
 
 def describe(
@@ -75,7 +76,8 @@ def on_pushing(invocation: Invocation, plan: PullPlan | None) -> list[str]:
     """Advise the forced push, if the rebase has rewritten pushed commits."""
     if not plan or not plan.push:
         return []
-    return [f"this has rewritten pushed commits. To update the remote branch: {invocation.typed('git')} {plan.push}"]
+    push = plan.push.arguments("HEAD" if plan.local.is_detached else plan.local.name)
+    return [f"this has rewritten pushed commits. To update the remote branch: {invocation.typed('git')} {push}"]
 
 
 def on_withdrawn(here: Checkout, pull: Pull, outcome: Outcome) -> list[str]:

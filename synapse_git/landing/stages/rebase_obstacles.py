@@ -5,6 +5,9 @@ Each obstacle is a clause that can follow "because", or '' if there is none. Fun
 
 from __future__ import annotations
 
+import os
+import re
+
 from synapse_git.agents import agent_names
 from synapse_git.agents.known_actors import Activity
 from synapse_git.base import repo_paths, texts
@@ -14,8 +17,12 @@ from synapse_git.landing.model.branches import Pull
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.stages import claims, people, pull_plan, stopped_rebase
 from synapse_git.landing.stages.pull_plan import PullPlan
-from synapse_git.repo import commit_logs
+from synapse_git.repo import commit_logs, git
 from synapse_git.repo.checkout import Checkout
+
+_PATHS_PER_CALL = 500
+# Matches "h 100644 BLOB 0<tab>PATH", a regular file with that mark.
+_ASSUMED_UNCHANGED = re.compile(r"\0h 100\d+ (\w+) 0\t([^\0]+)")
 
 
 def is_linked(here: Checkout) -> bool:
@@ -44,12 +51,13 @@ def advice_at_conflict(invocation: Invocation, pull: Pull, plan: PullPlan) -> st
         command = stopped_rebase.command(invocation, pull)
     else:
         command = f"{invocation.typed('git')} {plan.git_arguments}"
-    in_a_copy = f"Resolve that in a worktree:  {pull_plan.in_a_worktree(here, plan, plan.git_arguments)}"
+    in_a_copy = pull_plan.in_a_worktree(here, plan, plan.git_arguments)
     if why := _other_agent(invocation) or claimed(invocation, plan):
-        return f"Nothing has changed, because {why}. {in_a_copy}\n  Or wait, and then resolve it here: {command}"
+        later = f"Or wait, and then resolve it here: {command}"
+        return f"Nothing has changed, because {why}. Resolve that in a worktree:  {in_a_copy}\n  {later}"
     if why := _edits(here):
-        after_commit = f"Nothing has changed, because {why}. If they are yours, commit them. Then resolve it: {command}"
-        return after_commit if is_linked(here) else f"{after_commit}\n  Otherwise: {in_a_copy}"
+        after_commit = f"If they are yours, commit them. Then resolve it here: {command}"
+        return f"Nothing has changed, because {why}. {after_commit}\n  Or resolve it in a worktree:  {in_a_copy}"
     return f"Nothing has changed. To stop at the conflict and resolve it: {command}"
 
 
@@ -68,5 +76,16 @@ def _other_agent(invocation: Invocation) -> str:
 
 
 def _edits(here: Checkout) -> str:
-    edited = stopped_rebase.changed_files(here)
+    edited = [*stopped_rebase.changed_files(here), *_hidden_edits(here.root)]
     return f"of uncommitted edits in {texts.few([*map(repo_paths.show, edited)], 10)}" if edited else ""
+
+
+def _hidden_edits(root: str) -> list[str]:
+    """List the edited files that are marked assume-unchanged. `git status` omits them, but an abort resets them."""
+    listed = "\0" + git.output(root, "ls-files", "-v", "--stage", "-z")
+    marked = {path: blob for blob, path in _ASSUMED_UNCHANGED.findall(listed) if os.path.isfile(f"{root}/{path}")}
+    paths = [*marked]
+    blobs = []
+    for start in range(0, len(paths), _PATHS_PER_CALL):
+        blobs += git.output(root, "hash-object", "--", *paths[start : start + _PATHS_PER_CALL]).split()
+    return [path for path, blob in zip(paths, blobs, strict=True) if blob != marked[path]]

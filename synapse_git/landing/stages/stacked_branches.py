@@ -20,7 +20,7 @@ def why_they_stay(invocation: Invocation, plan: PullPlan) -> str:
         if mainlines.read(here.common_dir).is_long_lived(branch.name) or mainlines.is_permanent(branch.name):
             return _note(moved, f"{branch.shown} is a long-lived branch")
         with approval.applicant(invocation) as caller:
-            if authors := permission.other_authors(caller, [branch.commit]):
+            if authors := permission.other_authors(caller, commit_lists.ids(here.root, branch.commit, f"^{plan.cut}")):
                 return _note(moved, f"{branch.shown} has a commit of {texts.said(authors[0])}")
     return ""
 

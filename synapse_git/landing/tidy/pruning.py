@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import bases, git, pushed_branches
+from synapse_git.repo import ancestry, bases, git, pushed_branches, remotes
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
@@ -23,20 +23,23 @@ def pushed_copies(here: Checkout) -> dict[Branch, RemoteBranch]:
     known, copies = bases.read(here.common_dir), {}
     for branch in branches.read(here).values():
         pushed = pushed_branches.find(known, branch.name) if branch.root else None
-        if pushed and pushed.ref in known.mainlines.refs:
+        # With a separate address for pushes, the remote that we can ask never has the branch.
+        is_pushed_elsewhere = pushed and remotes.setting(here.common_dir, f"remote.{pushed.remote}.pushurl")
+        if pushed and pushed.ref in known.mainlines.refs and not is_pushed_elsewhere:
             copies[branch] = pushed
     return copies
 
 
-def prune(here: Checkout, network: Network, copies: dict[Branch, RemoteBranch], kept: Collection[str]) -> list[str]:
+def prune(here: Checkout, network: Network, copies: dict[Branch, RemoteBranch], removed: Collection[str]) -> list[str]:
     """Prune those of ``copies`` that are gone, and return a note for each failure. Raises: CheckoutError.
 
-    ``kept``: the names of the merged branches that `tidy` has not removed.
+    ``removed``: the names of the merged branches that `tidy` has removed.
     """
     by_remote: dict[str, list[RemoteBranch]] = {}
     for branch, pushed in copies.items():
-        # If a reviewer has added commits, only this ref can prove to a later `tidy` that the branch is merged.
-        if branch.name not in kept or git.commit_id(here.common_dir, pushed.ref) == branch.commit:
+        # If a reviewer has added commits, only this ref has them. It may also prove the merge to a later `tidy`.
+        tip = git.commit_id(here.common_dir, pushed.ref)
+        if tip and (branch.name in removed or ancestry.contains(here.common_dir, branch.commit, tip)):
             by_remote.setdefault(pushed.remote, []).append(pushed)
     notes = []
     for remote, fetched in by_remote.items():
