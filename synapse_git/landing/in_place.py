@@ -27,7 +27,7 @@ from synapse_git.landing.stages import (
     submodules,
 )
 from synapse_git.landing.stages.pull_plan import PullPlan
-from synapse_git.repo import operations, refs
+from synapse_git.repo import checkout, operations, refs
 
 
 def rebase(invocation: Invocation, pull: Pull, steps: Steps, outcome: Outcome) -> bool:
@@ -40,7 +40,8 @@ def rebase(invocation: Invocation, pull: Pull, steps: Steps, outcome: Outcome) -
         if start := stopped_rebase.own_start(invocation, pull):
             _go_on(invocation, pull, start, steps, outcome)  # the base may have moved since, so another rebase follows
         move_main.wait_for_commit(here.root)
-        if not rebase_obstacles.is_linked(here) or rebase_obstacles.in_checkout(invocation):
+        # In the main checkout, a stopped rebase would block everybody.
+        if not checkout.is_linked_worktree(here.root) or rebase_obstacles.in_checkout(invocation):
             return False
         local = branches.current(here, pull.local.name)
         checks.check_checkout(invocation, local)

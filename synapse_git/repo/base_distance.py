@@ -10,8 +10,6 @@ from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.mainlines import Mainline, Mainlines
 
-_MAX_PUSHES = 2000
-
 
 class BaseDistance(NamedTuple):
     """``remote``: the one from which ``base`` is fetched, '' for a local base. ``behind``: in commits.
@@ -116,7 +114,7 @@ def _is_own_push(lines: Mainlines, base: Ref, branch: str, tip: str) -> bool:
     """Did this clone make the last push to the remote branch of the same name, and has no other the commits?"""
     if lines.is_long_lived(branch):
         return False
-    pushes = reflogs.pushes(lines.common_dir, _MAX_PUSHES)
+    pushes = reflogs.pushes(lines.common_dir)
     own = f"{base.commit}..{tip}"
     for remote in lines.remotes:
         pushed = lines.refs.get(f"{FETCHED}{remote}/{branch}")

@@ -87,6 +87,14 @@ def linked(git_dir: str) -> str:
     return os.path.dirname(dot_git)
 
 
+def is_linked_worktree(root: str) -> bool:
+    """Is ``root`` the top directory of a worktree that `git worktree add` has made? False for ''."""
+    if not root or root_around(root) != root:
+        return False
+    git_dir = at(root)
+    return git_dir != shared(git_dir)
+
+
 def lock_reason(git_dir: str) -> str:
     """Return the reason with which a linked worktree is locked; '' if it has no lock, or no reason was given."""
     try:

@@ -92,7 +92,7 @@ def described(repository: git.Repository, ref: str, *, limit: int | None = None)
     return entries
 
 
-def pushes(common_dir: str, limit: int) -> list[tuple[str, str]]:
+def pushes(common_dir: str, limit: int = 2000) -> list[tuple[str, str]]:
     """List the remote branch and the commit of this clone's latest pushes, newest first. Raises: CheckoutError."""
     by_push = ("--basic-regexp", "--grep-reflog=^update by push")  # grep.patternType may say otherwise
     options = ("--walk-reflogs", "--remotes", *by_push, f"--max-count={limit}", "--format=%H %gD")

@@ -7,7 +7,6 @@ So `land` has Git lock each one with the reason `MARK`. That is the first file t
 from __future__ import annotations
 
 import os
-import re
 import shutil
 from contextlib import suppress
 
@@ -15,8 +14,6 @@ from synapse_git.repo import checkout
 
 PREFIX = "synapse-git-land-"
 MARK = "temporary worktree of synapse-git land"
-
-_GENERATED_NAME = re.compile(rf"{PREFIX}[a-z0-9_]{{8}}")
 
 
 def is_marked(git_dir: str) -> bool:
@@ -27,11 +24,6 @@ def is_marked(git_dir: str) -> bool:
 def is_at(root: str) -> bool:
     """Is the checkout at ``root`` a temporary worktree? False for ''."""
     return bool(root) and is_marked(checkout.at(root))
-
-
-def has_generated_name(root: str) -> bool:
-    """Is the folder named like a temporary worktree? Releases before 0.16.1 did not mark theirs."""
-    return bool(_GENERATED_NAME.fullmatch(os.path.basename(root)))
 
 
 def remove_all(common_dir: str) -> None:

@@ -1,15 +1,11 @@
-"""Where a branch is pushed for its pull request: the remote, and the names under which it was pushed before."""
+"""Where a branch is pushed for its pull request."""
 
 from __future__ import annotations
 
 from typing import NamedTuple
 
-from synapse_git.landing.model import own_commits
-from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import checkout, git, reflogs, remotes
+from synapse_git.repo import checkout, git, remotes
 from synapse_git.repo.remotes import RemoteBranch
-
-_MAX_PUSHES = 2000
 
 
 class Target(NamedTuple):
@@ -54,13 +50,3 @@ def _on_named_remote(common_dir: str, remote: str, name: str) -> Target:
     url = git.output(common_dir, "remote", "get-url", "--push", "--", remote)
     is_tracked = checkout.canonical(url) == checkout.canonical(remotes.url(common_dir, remote))
     return Target(remote, url, is_tracked, name)
-
-
-def earlier(common_dir: str, branch: Branch) -> list[RemoteBranch]:
-    """The remote branches to which a commit that was made on ``branch`` has been pushed. Raises: CheckoutError."""
-    made = own_commits.made_on(common_dir, branch)
-    found = []
-    for ref, commit in reflogs.pushes(common_dir, _MAX_PUSHES):
-        if commit in made and (pushed := remotes.parse(common_dir, ref)):
-            found.append(pushed)
-    return [*dict.fromkeys(found)]

@@ -1,4 +1,4 @@
-"""What only the reflogs tell of a branch: where it began, and which commits were made on it."""
+"""What only the reflogs tell of a branch: where it began, which commits were made on it, and where they went."""
 
 from __future__ import annotations
 
@@ -7,9 +7,10 @@ from itertools import takewhile
 
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
-from synapse_git.repo import bases, reflogs
+from synapse_git.repo import bases, reflogs, remotes
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.reflogs import RefMove
+from synapse_git.repo.remotes import RemoteBranch
 
 _JUMPS = ("reset:", "checkout:", "branch:")
 
@@ -50,6 +51,16 @@ def _began_on_base(known: Bases, branch: Branch, log: Sequence[RefMove]) -> bool
 def made_on(common_dir: str, branch: Branch) -> set[str]:
     """The commits that were made on the branch, and not only reached by a reset or a pull. Raises: CheckoutError."""
     return {move.commit for move in reflogs.of(common_dir, branch.ref) if move.is_new_commit}
+
+
+def pushed_to(common_dir: str, branch: Branch) -> list[RemoteBranch]:
+    """The remote branches to which a commit that was made on ``branch`` has been pushed. Raises: CheckoutError."""
+    made = made_on(common_dir, branch)
+    found = []
+    for ref, commit in reflogs.pushes(common_dir):
+        if commit in made and (pushed := remotes.parse(common_dir, ref)):
+            found.append(pushed)
+    return [*dict.fromkeys(found)]
 
 
 def before_first_commit(log: Sequence[RefMove]) -> list[RefMove]:

@@ -15,12 +15,10 @@ from synapse_git.landing.model import branches, own_commits
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.stages import permission
 from synapse_git.landing.stages.permission import Applicant
-from synapse_git.repo import ancestry, commit_lists, mainlines, ref_lists, reflogs, remotes
+from synapse_git.repo import ancestry, commit_lists, mainlines, ref_lists, remotes
 from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
-
-_MAX_PUSHES = 2000
 
 
 class NotOwn(Exception):
@@ -62,10 +60,8 @@ def _is_own_remote_branch(here: Checkout, branch: Branch, target: RemoteBranch) 
         return False
     if target.name == branch.name:
         return True
-    if branches.tip(here.common_dir, target.name):  # it belongs to that local branch
-        return False
-    made = own_commits.made_on(here.common_dir, branch)
-    return any(ref == target.ref and commit in made for ref, commit in reflogs.pushes(here.common_dir, _MAX_PUSHES))
+    belongs_to_another = bool(branches.tip(here.common_dir, target.name))
+    return not belongs_to_another and target in own_commits.pushed_to(here.common_dir, branch)
 
 
 def _why_not_own(here: Checkout, branch: Branch, pushed: Sequence[str], caller: Applicant) -> str:

@@ -8,26 +8,18 @@ from __future__ import annotations
 import os
 import re
 
-from synapse_git.agents import agent_names
-from synapse_git.agents.known_actors import Activity
 from synapse_git.base import repo_paths, texts
-from synapse_git.client.hub_actors import HubActors
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Pull
 from synapse_git.landing.model.invocation import Invocation
 from synapse_git.landing.stages import claims, people, pull_plan, stopped_rebase
 from synapse_git.landing.stages.pull_plan import PullPlan
-from synapse_git.repo import commit_logs, git
+from synapse_git.repo import checkout, commit_logs, git
 from synapse_git.repo.checkout import Checkout
 
 _PATHS_PER_CALL = 500
 # Matches "h 100644 BLOB 0<tab>PATH", a regular file with that mark.
 _ASSUMED_UNCHANGED = re.compile(r"\0h 100\d+ (\w+) 0\t([^\0]+)")
-
-
-def is_linked(here: Checkout) -> bool:
-    """Is this a linked worktree? In the main checkout, a stopped rebase would block everybody."""
-    return here.git_dir != here.common_dir
 
 
 def in_checkout(invocation: Invocation) -> str:
@@ -47,7 +39,7 @@ def claimed(invocation: Invocation, plan: PullPlan) -> str:
 def advice_at_conflict(invocation: Invocation, pull: Pull, plan: PullPlan) -> str:
     """Say how to get at a conflict that a pull has met in its temporary worktree."""
     here = invocation.checkout
-    if is_linked(here):
+    if checkout.is_linked_worktree(here.root):
         command = stopped_rebase.command(invocation, pull)
     else:
         command = f"{invocation.typed('git')} {plan.git_arguments}"
@@ -63,14 +55,10 @@ def advice_at_conflict(invocation: Invocation, pull: Pull, plan: PullPlan) -> st
 
 def _other_agent(invocation: Invocation) -> str:
     """Find an agent that works here. An idle one counts only if it has claims or new files."""
-    root, caller = invocation.checkout.root, invocation.caller
-    others = [name for name in people.people_in(invocation, root) if not agent_names.related(name, caller.agent)]
-    if not others:
-        return ""
-    actors = HubActors(caller.hub)
-    if working := [name for name in others if actors.activity(name) is not Activity.IDLE]:
+    root = invocation.checkout.root
+    if working := people.others_at_work(invocation, root):
         return f"{texts.said(working[0])} is working here"
-    if holders := people.with_work(invocation, root, others):
+    if holders := people.others_with_work(invocation, root):
         return f"{texts.said(holders[0])} has claims or new files here"
     return ""
 
