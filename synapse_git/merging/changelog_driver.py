@@ -36,4 +36,6 @@ def main(base: Path, ours: Path, theirs: Path, marker_size: str, mode: str) -> i
 
 if __name__ == "__main__":
     base, ours, theirs = map(Path, sys.argv[1:4])
-    sys.exit(main(base, ours, theirs, marker_size=sys.argv[4], mode=sys.argv[5]))
+    # A `land` of 0.16.0 that runs during an upgrade names no mode, and passes %L only for the strict one.
+    marker_size, mode = [*sys.argv[4:], STRICT][:2] if sys.argv[4:] else ["7", CHECKED]
+    sys.exit(main(base, ours, theirs, marker_size, mode))
