@@ -50,14 +50,9 @@ class LogSection:
         return not self.is_release and _SEPARATOR_LEVEL < self.level < _PROSE_LEVEL
 
     @property
-    def is_prose(self) -> bool:
-        """True for any other line outside a list, such as a sentence or the fence of a code block."""
-        return self.level == _PROSE_LEVEL
-
-    @property
-    def is_unusual_label(self) -> bool:
-        """True for a line such as "To migrate:", which may be a heading or a part of the entry above it."""
-        return self.level == _LABEL_LEVEL and not _USUAL_CATEGORY.search(self.title)
+    def may_belong_to_entry(self) -> bool:
+        """True for prose, a code fence, or a line such as "To migrate:". Each may continue the entry above it."""
+        return self.level == _PROSE_LEVEL or (self.level == _LABEL_LEVEL and not _USUAL_CATEGORY.search(self.title))
 
     def lines(self) -> Iterator[bytes]:
         yield from (*self.gap, *self.heading, *self.entries)

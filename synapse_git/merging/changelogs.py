@@ -88,8 +88,8 @@ def _only_add_entries(base: LogSection, ours: LogSection, theirs: LogSection) ->
         if old.heading and not old.heading == our.heading == their.heading:
             return False
         # An entry may go on with an unindented code block, or with "To migrate:" and a list. That must stay with it.
-        follows_new_entry = child.is_unusual_label and not base.entries == ours.entries == theirs.entries
-        if not old.heading and (child.is_prose or follows_new_entry):
+        may_follow_entry = ours.entries or theirs.entries or key != next(iter(siblings))
+        if not old.heading and child.may_belong_to_entry and may_follow_entry:
             return False
         if not our.heading or not their.heading:
             # A heading such as "Next" has no version, but beside "1.0" it is a release too.

@@ -26,6 +26,7 @@ def test_the_notice_follows_what_has_happened(box, repo, claude):
     holder.run("git switch -qc side && echo 'tax = 1' >>src/a.py && git commit -qam tax && git switch -q -")
     holder.run("git switch -qc feat && echo 'fee = 1' >>src/b.py && git commit -qam fee && git push -qu origin feat")
     holder.run("echo 'draft = 1' >>src/a.py && git stash -qm draft")
+    agent.heard_by_next_call()  # it hears of the switch, or its first push would be refused for that
     deeds = {
         "git push -q --force origin HEAD~1:feat": 'drop your commit "fee" from origin/feat',
         "git reset -q --hard HEAD~1": 'your commit "fee"',
