@@ -6,8 +6,8 @@ import pytest
 
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.rules.commands.table import step_of
-from synapse_hub.guard.shell.model.effects import Removes, Unknown
-from synapse_hub.guard.shell.parser import read
+from synapse_hub.shell.model.effects import Removes, Unknown
+from synapse_hub.shell.parser import read
 from tests.faults.scale import variants
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess

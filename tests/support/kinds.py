@@ -30,7 +30,7 @@ _SLOW_SUITES = (
     *("tests/repo/test_only_repo_queries_commits.py", "tests/history/storage/test_named_queries.py"),
     # These try many generated cases, or run many programs.
     *("tests/agents/test_printed_waits.py", "tests/views/test_replies.py", "tests/repo/test_commit_queries.py"),
-    *("tests/hub/guard/rules/commands/test_effects_fuzz.py", "tests/hub/guard/shell/output/test_listings.py"),
+    *("tests/hub/guard/rules/commands/test_effects_fuzz.py", "tests/hub/shell/output/test_listings.py"),
 )
 # Any command or hook in a box may start a hub.
 _HUB_STARTERS = (

@@ -20,11 +20,11 @@ from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.shell.files import programs
-from synapse_hub.guard.shell.files.new_checkouts import made_checkout
-from synapse_hub.guard.shell.parser import TooComplex, read
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.guard.work import git_settings
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.files.new_checkouts import made_checkout
+from synapse_hub.shell.parser import TooComplex, read
 
 # Only a command with such a word or path is parsed here, to find where it works and which repositories it makes.
 _GOES_ELSEWHERE = re.compile(r"\b(cd|pushd|clone|init)\b|\s-C\s|\.\./|\$\{?HOME|[\s'\">=](~|/(?!dev/null))")

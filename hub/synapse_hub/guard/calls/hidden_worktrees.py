@@ -18,7 +18,7 @@ from synapse_git.repo import checkout
 from synapse_hub.guard.calls.intent.call_intent import read_intent
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment, Spawn
-from synapse_hub.guard.shell import parser
+from synapse_hub.shell import parser
 
 _MAX_SUBAGENTS = 1000
 _MAX_ID_BYTES = 200

@@ -27,8 +27,8 @@ from synapse_hub.guard.dialects import DIALECTS, dialect_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Moment, decode, encode
 from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.rules.files import build_output
-from synapse_hub.guard.shell.model.effects import Removes, Unknown, Writes
-from synapse_hub.guard.shell.parser import TooComplex, read
+from synapse_hub.shell.model.effects import Removes, Unknown, Writes
+from synapse_hub.shell.parser import TooComplex, read
 
 TOO_SLOW = f"the check took more than {AGENT_CHECK_DEADLINE_SECONDS:g} s"
 TOO_LARGE = f"its input is over the limit of {MAX_HOOK_PAYLOAD_BYTES >> 20} MiB. Split it up"

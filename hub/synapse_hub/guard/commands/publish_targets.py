@@ -13,9 +13,9 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 from synapse_hub.guard.rules.branches.push_refspecs import HEADS, PushSettings
 from synapse_hub.guard.rules.commands import own_commands, resolve, table
-from synapse_hub.guard.shell.model.command import Command, TooComplex
-from synapse_hub.guard.shell.model.effects import Configures, Lands, Pushes, Step
-from synapse_hub.guard.shell.parser import read
+from synapse_hub.shell.model.command import Command, TooComplex
+from synapse_hub.shell.model.effects import Configures, Lands, Pushes, Step
+from synapse_hub.shell.parser import read
 
 
 class PublishTarget(NamedTuple):

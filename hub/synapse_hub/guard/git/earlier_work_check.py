@@ -22,8 +22,8 @@ from synapse_hub.guard.git import running_commit
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.shell.model.effects import CommitOptions
 
 _MAX_NAMED_FILES = 5
 

@@ -9,8 +9,8 @@ from synapse_hub.checkouts.reset_reverts import Reverted
 from synapse_hub.guard.claims.commit_check import ClaimsVerdict
 from synapse_hub.guard.claims.proposed_change import ProposedChange
 from synapse_hub.guard.rules.model.facts import Commit, Finding, GitChange
-from synapse_hub.guard.shell.model.effects import CommitOptions
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.shell.model.effects import CommitOptions
 
 
 class Staged(NamedTuple):

@@ -26,8 +26,8 @@ from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions import authors
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.shell.model.effects import ForcePushes
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.shell.model.effects import ForcePushes
 
 _UPLOADS_LFS_SINCE = "0.5.0"
 # Among an agent's notice keys, from Git's hook until the end of the call.

@@ -18,10 +18,10 @@ from synapse_hub.guard.rules.branches import ref_lookups
 from synapse_hub.guard.rules.model.facts import Finding
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import authors
-from synapse_hub.guard.shell.git.git_words import GitWords, invocation
-from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.model.effects import MovesBranch, MovesHead, Step
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.shell.git.git_words import GitWords, invocation
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.effects import MovesBranch, MovesHead, Step
 
 
 class RefCheck:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from synapse_git.agents import running_calls
 from synapse_git.base import processes
-from synapse_hub.guard.shell.files.programs import git_verb
-from synapse_hub.guard.shell.git.git_command import git_step
-from synapse_hub.guard.shell.model.command import Command, Word
-from synapse_hub.guard.shell.model.effects import Step
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.shell.files.programs import git_verb
+from synapse_hub.shell.git.git_command import git_step
+from synapse_hub.shell.model.command import Command, Word
+from synapse_hub.shell.model.effects import Step
 
 
 def step(call: HookCall) -> Step:

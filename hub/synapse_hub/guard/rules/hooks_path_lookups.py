@@ -13,7 +13,7 @@ from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Fact, Question, Setting
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Configures
+from synapse_hub.shell.model.effects import Configures
 
 _SCOPES = ("system", "global", "local", "worktree")
 

@@ -39,7 +39,8 @@ from synapse_hub.guard.rules.model.facts import (
 )
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.stash import stash_lookups, stash_states
-from synapse_hub.guard.shell.model.effects import (
+from synapse_hub.guard.work.git_operation import rebase_key
+from synapse_hub.shell.model.effects import (
     Administers,
     Cleans,
     Commits,
@@ -72,7 +73,6 @@ from synapse_hub.guard.shell.model.effects import (
     Unstages,
     Writes,
 )
-from synapse_hub.guard.work.git_operation import rebase_key
 
 
 def findings(scene: Scene, step: Step) -> list[Finding]:

@@ -15,8 +15,8 @@ from synapse_git.base import processes
 from synapse_git.client.hook_protocol import AGENT_HOOK
 from synapse_hub.guard.rules.model.facts import ForeignProcess, SignalledProcesses
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Signals
-from synapse_hub.guard.shell.processes import process_search
+from synapse_hub.shell.model.effects import Signals
+from synapse_hub.shell.processes import process_search
 
 
 def signalled(scene: Scene, directory: str, effect: Signals) -> Iterator[SignalledProcesses]:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from synapse_git.base import processes
 from synapse_git.base.files import written_at
 from synapse_git.repo import operations, refs
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.shell.model.options import arguments
 
 # Options of Git itself that take their value from the next word.
 GIT_OPTIONS = "C c git-dir work-tree namespace exec-path config-env super-prefix"

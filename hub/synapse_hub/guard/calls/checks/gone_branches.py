@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 
 from synapse_git.repo import ref_lists
-from synapse_hub.guard.shell.files.programs import git_verb
-from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.shell.files.programs import git_verb
+from synapse_hub.shell.model.command import Command
 
 _TEXT_FILTERS = ("grep", "egrep", "awk", "cut", "sed", "tr", "sort", "uniq", "head", "tail", "xargs", "read", "echo")
 # A pattern that cannot match without the word: it has no alternative, and no open bracket expression.

@@ -22,8 +22,8 @@ from synapse_hub.guard.rules.model import owners, pathspecs
 from synapse_hub.guard.rules.model.facts import Finding, NamedWork
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.command import Command, Word
-from synapse_hub.guard.shell.model.options import all_values, arguments
+from synapse_hub.shell.model.command import Command, Word
+from synapse_hub.shell.model.options import all_values, arguments
 
 # As in `undo NAME -- a.py:3-9`.
 _LINES = re.compile(r":\d[\d,-]*$")

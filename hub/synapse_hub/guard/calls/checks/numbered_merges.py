@@ -17,9 +17,9 @@ from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.rules.commands import forge_effects
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.wording.explanations import KEEP_THE_BRANCH
-from synapse_hub.guard.shell.git import forge_commands
-from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, EndsPullRequest, Removes
+from synapse_hub.shell.git import forge_commands
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.effects import UNKNOWN_REVISION, EndsPullRequest, Removes
 
 
 def check(scene: Scene, commands: Sequence[Command]) -> None:

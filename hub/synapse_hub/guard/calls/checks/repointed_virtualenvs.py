@@ -13,7 +13,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.sessions.notices import Notices
-from synapse_hub.guard.shell.model.effects import EndsPullRequest, Removes, RemovesWorktree, Step
+from synapse_hub.shell.model.effects import EndsPullRequest, Removes, RemovesWorktree, Step
 
 _TOLD = "repointed "
 

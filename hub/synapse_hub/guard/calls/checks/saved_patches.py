@@ -20,11 +20,11 @@ from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.facts import File, Finding, Loss
 from synapse_hub.guard.rules.model.owners import OWN, PERSON
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.files import reversed_patches
-from synapse_hub.guard.shell.files.reversed_patches import Application
-from synapse_hub.guard.shell.model.command import Command, joined
-from synapse_hub.guard.shell.model.effects import EVERYTHING, Discards
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.shell.files import reversed_patches
+from synapse_hub.shell.files.reversed_patches import Application
+from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.effects import EVERYTHING, Discards
+from synapse_hub.shell.model.options import arguments
 
 _FILE_HEADER = re.compile(rb"(?m)^--- ([^\t\r\n]+).*\n\+\+\+ ([^\t\r\n]+).*\n(?=@@)")
 _HUNK = re.compile(rb"(?m)^@@.*\n((?:[-+ \\].*\n?|\r?\n)*)")

@@ -21,7 +21,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.records.command_processes import CommandProcesses
 from synapse_hub.guard.denial import Explanation
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Effect, Step, TakesStash
+from synapse_hub.shell.model.effects import UNKNOWN_REVISION, Discards, Effect, Step, TakesStash
 from synapse_hub.watch import other_processes
 
 # How long a command that shows no sign of running may still start. It may be waiting for permission.

@@ -11,8 +11,8 @@ from synapse_git.agents.consent import Stake
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.rules.commands import own_commands
 from synapse_hub.guard.sessions.takeover_consent import TakeoverConsent
-from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.options import arguments
 
 
 def questions(consent: TakeoverConsent, agent: str, commands: Sequence[Command]) -> Iterator[Stake]:

@@ -13,12 +13,12 @@ from synapse_hub.guard.rules.branches import branch_drops, rev_lists
 from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.model.tips import UNKNOWN_TIP
-from synapse_hub.guard.shell.files.programs import git_verb
-from synapse_hub.guard.shell.git.git_words import GitWords, invocation
-from synapse_hub.guard.shell.language import unknown_words
-from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, MovesBranch
 from synapse_hub.guard.work import branch_logs
+from synapse_hub.shell.files.programs import git_verb
+from synapse_hub.shell.git.git_words import GitWords, invocation
+from synapse_hub.shell.language import unknown_words
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.effects import UNKNOWN_REVISION, MovesBranch
 
 # By verb, the words after which the name of a new branch follows.
 _BEFORE_NEW_NAME = {

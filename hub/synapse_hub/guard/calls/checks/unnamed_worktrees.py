@@ -12,12 +12,12 @@ from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.verdicts.decision import decide
-from synapse_hub.guard.shell.files.programs import git_verb
-from synapse_hub.guard.shell.git.git_words import GitWords, invocation
-from synapse_hub.guard.shell.language import unknown_words
-from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.model.effects import Removes
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.shell.files.programs import git_verb
+from synapse_hub.shell.git.git_words import GitWords, invocation
+from synapse_hub.shell.language import unknown_words
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.effects import Removes
+from synapse_hub.shell.model.options import arguments
 
 
 def findings(scene: Scene, commands: Sequence[Command]) -> Iterator[Finding]:

@@ -13,8 +13,8 @@ from collections.abc import Iterable
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.attribution.writing_steps import Kind, Reach, WritingStep
 from synapse_hub.guard.calls.intent import call_steps, script_text
-from synapse_hub.guard.shell.files import programs
-from synapse_hub.guard.shell.model.command import Command, joined
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.model.command import Command, joined
 from synapse_hub.watch import other_processes
 
 # A command that shows no process after this long waits for permission, was declined, or is over.

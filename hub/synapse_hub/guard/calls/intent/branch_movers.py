@@ -13,12 +13,12 @@ from synapse_git.base.constants import MAX_COMMAND_CHARACTERS
 from synapse_git.repo import checkout
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.commands import own_commands, table
-from synapse_hub.guard.shell import parser
-from synapse_hub.guard.shell.files import programs
-from synapse_hub.guard.shell.git.git_command import HARMLESS_VERBS
-from synapse_hub.guard.shell.launchers.wrappers import SHELLS
-from synapse_hub.guard.shell.model.command import Command, TooComplex, joined
-from synapse_hub.guard.shell.model.effects import (
+from synapse_hub.shell import parser
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.git.git_command import HARMLESS_VERBS
+from synapse_hub.shell.launchers.wrappers import SHELLS
+from synapse_hub.shell.model.command import Command, TooComplex, joined
+from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
     Commits,
     IfPath,
@@ -30,7 +30,7 @@ from synapse_hub.guard.shell.model.effects import (
     Step,
     Unknown,
 )
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.shell.model.options import arguments
 
 _SHELL_SCRIPT = re.compile(r"#!.*\b(ba|da|k|z)?sh\b")
 _MAX_SCRIPTS = 10

@@ -12,11 +12,11 @@ from synapse_git.base import texts
 from synapse_git.history.attribution.file_writers import EDIT
 from synapse_hub.guard.dialects.agent_event import AgentEvent
 from synapse_hub.guard.rules.commands import own_commands, resolve, table
-from synapse_hub.guard.shell.files import file_commands, programs
-from synapse_hub.guard.shell.files.file_commands import Writes
-from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.model.effects import Commits, Stages, Step
-from synapse_hub.guard.shell.parser import read
+from synapse_hub.shell.files import file_commands, programs
+from synapse_hub.shell.files.file_commands import Writes
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.effects import Commits, Stages, Step
+from synapse_hub.shell.parser import read
 
 # Codex provides its edit tool as a program too.
 _PATCH_PROGRAMS = ("apply_patch", "applypatch")

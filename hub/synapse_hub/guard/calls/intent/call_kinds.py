@@ -6,9 +6,9 @@ from synapse_git.history.lines.writers import CallKind
 from synapse_hub.guard.calls.intent import script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_steps import inline_script
-from synapse_hub.guard.shell.files import programs
-from synapse_hub.guard.shell.model.command import Command
-from synapse_hub.guard.shell.model.options import Arguments, arguments
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.options import Arguments, arguments
 
 # With one of these, a pull or a rebase also runs programs, commits a resolution, or discards changes.
 _NOT_PLAIN = ("x", "exec", "i", "interactive", "continue", "skip", "abort", "quit")

@@ -9,8 +9,8 @@ from itertools import islice
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution.writing_steps import Scope, WritingStep
-from synapse_hub.guard.shell.model.command import Command, joined
 from synapse_hub.guard.work import real_directories
+from synapse_hub.shell.model.command import Command, joined
 
 # How many of a step's paths are looked up on the disk.
 _MAX_LOOKUPS = 200

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.shell.files import programs
-from synapse_hub.guard.shell.model.command import Command, joined
 from synapse_hub.guard.work import named_paths, real_directories
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.model.command import Command, joined
 
 # How many paths of one command are looked up on the disk.
 _MAX_LOOKUPS = 200

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from synapse_git.base import texts
 from synapse_git.history.attribution import words
 from synapse_git.history.attribution.writing_steps import JobRole, Purpose
-from synapse_hub.guard.shell.files import installers, programs
-from synapse_hub.guard.shell.model.command import Command, joined
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.shell.files import installers, programs
+from synapse_hub.shell.model.command import Command, joined
+from synapse_hub.shell.model.options import arguments
 
 _WRITING_WORDS = (b"gen", b"fmt", b"format", b"fix", b"write", b"update", b"migrate")
 # Formatters and hook runners that have none of those words in their names.

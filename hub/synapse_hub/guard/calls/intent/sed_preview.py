@@ -8,9 +8,9 @@ import tempfile
 from collections.abc import Sequence
 
 from synapse_git.base import trusted_programs
-from synapse_hub.guard.shell.files.file_changes import SED_VALUED
-from synapse_hub.guard.shell.model.command import Command, FileChange, Word
-from synapse_hub.guard.shell.model.options import arguments
+from synapse_hub.shell.files.file_changes import SED_VALUED
+from synapse_hub.shell.model.command import Command, FileChange, Word
+from synapse_hub.shell.model.options import arguments
 
 _TIMEOUT_S = 2.0
 _PASSED_ON = {"n": "-n", "quiet": "-n", "silent": "-n", "E": "-E", "r": "-E", "regexp-extended": "-E", "z": "-z"}

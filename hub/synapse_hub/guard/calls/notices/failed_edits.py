@@ -23,8 +23,8 @@ from synapse_hub.guard.calls.notices import excerpts
 from synapse_hub.guard.calls.notices.others_edits import OthersEdits
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.shell.files import programs
-from synapse_hub.guard.shell.model.command import joined
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.model.command import joined
 
 _RECENT_S = 600.0
 _MAX_ENTRIES = 20

@@ -34,8 +34,8 @@ from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import shown_ids
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.shell.model.effects import EndsPullRequest
 from synapse_hub.guard.work import branch_logs
+from synapse_hub.shell.model.effects import EndsPullRequest
 
 _MAX_REMEMBERED_CALLS = 100
 _MAX_SUBJECT_CHARACTERS = 60

@@ -21,8 +21,8 @@ from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
-from synapse_hub.guard.shell.model.effects import Discards, TakesStash
 from synapse_hub.guard.work import prompts
+from synapse_hub.shell.model.effects import Discards, TakesStash
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 

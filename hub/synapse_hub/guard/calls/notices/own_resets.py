@@ -10,7 +10,7 @@ from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage.store import Store, Stored
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.shell.files import programs
+from synapse_hub.shell.files import programs
 
 _RESETTING_VERBS = ("checkout", "checkout-index", "clean", "read-tree", "reset", "restore", "stash", "switch")
 

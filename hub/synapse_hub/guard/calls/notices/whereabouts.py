@@ -26,9 +26,9 @@ from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.rules.commands import own_commands, resolve
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched
-from synapse_hub.guard.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
-from synapse_hub.guard.shell.parser import TooComplex
 from synapse_hub.guard.work.git_operation import rebase_key
+from synapse_hub.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
+from synapse_hub.shell.parser import TooComplex
 
 _MAX_STORED = 10_000
 _KIND = "session-branch-1"

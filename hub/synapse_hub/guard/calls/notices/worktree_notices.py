@@ -17,7 +17,7 @@ from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.rules.branches.push_refspecs import PushSettings
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notices import Notices
-from synapse_hub.guard.shell.model.effects import Pushes
+from synapse_hub.shell.model.effects import Pushes
 
 # Prefixes of keys, before the worktree's root. After the second one, its distance is not measured again.
 _GREETED, _SETTLED = "base greeted ", "base settled "

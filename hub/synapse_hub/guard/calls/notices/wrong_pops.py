@@ -18,7 +18,7 @@ from synapse_git.repo import refs
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import phrases
-from synapse_hub.guard.shell.model.effects import Discards, TakesStash
+from synapse_hub.shell.model.effects import Discards, TakesStash
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 _POP_OF_TOP = TakesStash("stash@{0}", "pop")

@@ -20,8 +20,8 @@ from synapse_hub.guard.calls.records.running_record import RunningRecords
 from synapse_hub.guard.calls.records.snapshot import Snapshot
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import delegates
-from synapse_hub.guard.shell.files import programs
-from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.model.command import Command
 
 
 class CallCredit(NamedTuple):

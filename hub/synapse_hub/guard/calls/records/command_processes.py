@@ -11,7 +11,7 @@ from enum import Enum, auto
 from synapse_git.agents import running_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import processes
-from synapse_hub.guard.shell.model.command import Command
+from synapse_hub.shell.model.command import Command
 from synapse_hub.watch import other_processes
 from synapse_hub.watch.other_processes import Descendant
 

@@ -11,8 +11,8 @@ from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.shell.model.effects import Step
 from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.shell.model.effects import Step
 
 _FORCED_ADD = re.compile(r"-[a-zA-Z]*f[a-zA-Z]*|--force|--chmod.*")
 

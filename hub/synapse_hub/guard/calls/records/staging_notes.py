@@ -12,7 +12,7 @@ from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import EVERYTHING, Commits, Rewinds, Stages, Step, Unstages
+from synapse_hub.shell.model.effects import EVERYTHING, Commits, Rewinds, Stages, Step, Unstages
 
 # The Git commands of a command line, each with its checkout.
 GitSteps = Sequence[tuple[Checkout, Step]]

@@ -21,7 +21,7 @@ from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import Owner
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.model.tips import Tip
-from synapse_hub.guard.shell.model.effects import CutsOut, Keeps, Rewrites
+from synapse_hub.shell.model.effects import CutsOut, Keeps, Rewrites
 
 
 def by_reset(scene: Scene, here: Checkout, line: LineRefs, target: Tip) -> Iterator[Fact]:

@@ -17,10 +17,7 @@ from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, ForcedPerm
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.owners import OWN, Owner
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import (
-    ForcePushes,
-    Unknown,
-)
+from synapse_hub.shell.model.effects import ForcePushes, Unknown
 
 
 def pushed(scene: Scene, here: Checkout, effect: ForcePushes) -> Iterator[Fact]:

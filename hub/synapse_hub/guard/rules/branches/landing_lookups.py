@@ -20,7 +20,7 @@ from synapse_git.repo import git, guard_settings, mainlines, operations, remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import Landing
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds, Step, Unknown
+from synapse_hub.shell.model.effects import Effect, Lands, Merges, MovesBranch, MovesHead, Rewinds, Step, Unknown
 
 
 def landed(scene: Scene, here: Checkout, directory: str, effect: Lands) -> Iterator[Landing]:

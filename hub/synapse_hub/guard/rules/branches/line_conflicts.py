@@ -15,7 +15,7 @@ from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.scene import Scene, listed_paths
-from synapse_hub.guard.shell.model.effects import OWN_COMMIT, Commits, Discards, Merges, Stages
+from synapse_hub.shell.model.effects import OWN_COMMIT, Commits, Discards, Merges, Stages
 
 
 def predict(scene: Scene, here: Checkout, merge: Merges) -> tuple[str, ...]:

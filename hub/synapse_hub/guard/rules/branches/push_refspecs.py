@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from synapse_git.repo import checkout, git, git_config, remotes
-from synapse_hub.guard.shell.model.effects import Pushes
+from synapse_hub.shell.model.effects import Pushes
 
 HEADS = "refs/heads/"
 _ALL_BRANCHES = f"{HEADS}*:{HEADS}*"

@@ -15,7 +15,7 @@ from synapse_hub.guard.rules.head import named_commits
 from synapse_hub.guard.rules.model.facts import MainAmend, PushedAmend
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Effect, ForcePushes, Lands, Merges, MovesHead, Step
+from synapse_hub.shell.model.effects import Effect, ForcePushes, Lands, Merges, MovesHead, Step
 
 
 def note_push(scene: Scene, here: Checkout, commit: str, branch: str) -> None:

@@ -16,7 +16,7 @@ from synapse_git.repo.mainlines import Mainlines
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.present_refs import PresentRefs
 from synapse_hub.guard.rules.model.ref_steps import RefSteps
-from synapse_hub.guard.shell.model.effects import (
+from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
     Discards,
     Effect,

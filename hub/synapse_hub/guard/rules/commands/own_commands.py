@@ -4,19 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from synapse_hub.guard.shell.git.git_words import invocation
-from synapse_hub.guard.shell.model.command import Command, Word, joined
-from synapse_hub.guard.shell.model.effects import (
-    OWN_COMMIT,
-    Administers,
-    Lands,
-    Prepares,
-    Rewinds,
-    Step,
-    Tidies,
-    Unknown,
-)
-from synapse_hub.guard.shell.model.options import Arguments, arguments
+from synapse_hub.shell.git.git_words import invocation
+from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.effects import OWN_COMMIT, Administers, Lands, Prepares, Rewinds, Step, Tidies, Unknown
+from synapse_hub.shell.model.options import Arguments, arguments
 
 ADOPT = "synapse-git adopt"
 COMMIT = OWN_COMMIT

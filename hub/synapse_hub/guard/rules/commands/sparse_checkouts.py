@@ -13,7 +13,7 @@ from typing import NamedTuple
 from synapse_git.base import layout
 from synapse_git.repo import git
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.shell.model.effects import Cleans, Sparsifies
+from synapse_hub.shell.model.effects import Cleans, Sparsifies
 
 
 class _Sparsity(NamedTuple):

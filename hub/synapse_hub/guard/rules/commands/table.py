@@ -9,13 +9,13 @@ from dataclasses import replace
 from typing import assert_never
 
 from synapse_hub.guard.rules.commands.own_commands import own_call, own_step
-from synapse_hub.guard.shell.files import reversed_patches
-from synapse_hub.guard.shell.files.programs import SIGNALLERS, writes_besides
-from synapse_hub.guard.shell.git.forge_commands import forge_step
-from synapse_hub.guard.shell.git.git_command import git_step
-from synapse_hub.guard.shell.launchers import new_worktrees
-from synapse_hub.guard.shell.model.command import Command, FileChange
-from synapse_hub.guard.shell.model.effects import (
+from synapse_hub.shell.files import reversed_patches
+from synapse_hub.shell.files.programs import SIGNALLERS, writes_besides
+from synapse_hub.shell.git.forge_commands import forge_step
+from synapse_hub.shell.git.git_command import git_step
+from synapse_hub.shell.launchers import new_worktrees
+from synapse_hub.shell.model.command import Command, FileChange
+from synapse_hub.shell.model.effects import (
     Administers,
     Cleans,
     Commits,

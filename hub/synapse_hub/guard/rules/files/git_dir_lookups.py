@@ -14,9 +14,9 @@ from synapse_git.repo.unseen_worktrees import Unseen
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.rules.model.facts import Damage, Fact, Operation, PrunedWorktree
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import GivesUp, PrunesWorktrees
 from synapse_hub.guard.work.git_operation import open_merges, rebase_key
 from synapse_hub.guard.work.named_paths import resolved
+from synapse_hub.shell.model.effects import GivesUp, PrunesWorktrees
 
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.
 _AGENT_HOOKS = tuple(program.untracked or program.project for program in PROGRAMS.values())

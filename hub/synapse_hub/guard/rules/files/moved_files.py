@@ -14,8 +14,8 @@ from synapse_git.base import layout, repo_paths
 from synapse_git.repo import git
 from synapse_hub.guard.rules.files.git_dir_lookups import unlinked
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.command import joined
-from synapse_hub.guard.shell.model.effects import Cleans, Discards, Effect, Removes, Stages, Step, Writes
+from synapse_hub.shell.model.command import joined
+from synapse_hub.shell.model.effects import Cleans, Discards, Effect, Removes, Stages, Step, Writes
 
 # By its present path, the places at which a file's content will be.
 _Places = dict[str, set[str]]

@@ -14,7 +14,7 @@ from synapse_git.history.storage import selection
 from synapse_hub.guard.rules.files import git_dir_lookups, outside_folders
 from synapse_hub.guard.rules.model.facts import RemovedFolders, RemovedRepositories
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Removes, Writes
+from synapse_hub.shell.model.effects import Removes, Writes
 
 # Limits on the search. It goes breadth first, since repositories mostly lie near the top.
 _MAX_DIRECTORIES = 5000

@@ -10,7 +10,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups, git_dir_lookups, incoming_files
 from synapse_hub.guard.rules.model.facts import Loss
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Removes, Step
+from synapse_hub.shell.model.effects import Removes, Step
 
 
 def by(scene: Scene, step: Step, stash_entries: incoming_files.StashLookup) -> Iterator[Loss]:

@@ -17,7 +17,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.facts import File
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.shell.model.effects import Writes
+from synapse_hub.shell.model.effects import Writes
 
 
 def narrowed(scene: Scene, here: Checkout, effect: Writes, file: File, state: FileState) -> File:

@@ -12,7 +12,7 @@ from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_hub.checkouts.planned_commits import Revision
 from synapse_hub.guard.rules.model.present_refs import PresentRefs
 from synapse_hub.guard.rules.model.tips import UNKNOWN_FILES, UNKNOWN_TIP, Position, Tip
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION
+from synapse_hub.shell.model.effects import UNKNOWN_REVISION
 
 TAGS = "refs/tags/"
 

@@ -8,8 +8,8 @@ from collections.abc import Collection, Sequence
 from synapse_git.base import repo_paths
 from synapse_git.repo import git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.shell.model.command import joined
-from synapse_hub.guard.shell.model.effects import UNKNOWN_PATHSPEC
+from synapse_hub.shell.model.command import joined
+from synapse_hub.shell.model.effects import UNKNOWN_PATHSPEC
 
 _LITERAL = ":(literal)"
 

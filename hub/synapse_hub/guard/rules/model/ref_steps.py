@@ -13,7 +13,7 @@ from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_hub.checkouts.planned_commits import PlannedCommit, PlannedMerge, Revision
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 from synapse_hub.guard.rules.model.tips import UNKNOWN_FILES, UNKNOWN_TIP, Position, Tip
-from synapse_hub.guard.shell.model.effects import (
+from synapse_hub.shell.model.effects import (
     EVERYTHING,
     OWN_COMMIT,
     UNKNOWN_REVISION,

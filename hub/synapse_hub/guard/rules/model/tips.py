@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from synapse_hub.checkouts.planned_commits import Revision
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION
+from synapse_hub.shell.model.effects import UNKNOWN_REVISION
 
 
 class Position(NamedTuple):

@@ -14,7 +14,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.scene import Scene, listed_paths
-from synapse_hub.guard.shell.model.effects import (
+from synapse_hub.shell.model.effects import (
     UNKNOWN_REVISION,
     Cleans,
     Commits,

@@ -57,7 +57,7 @@ from synapse_hub.guard.rules.model.facts import (
     UsedWorktree,
 )
 from synapse_hub.guard.rules.model.owners import PERSON, Owner
-from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
+from synapse_hub.shell.model.effects import Discards, Removes, Writes
 
 # Settings that decide whether Git finds the repository and its files.
 STRUCTURAL_SETTINGS = ("core.bare", "core.worktree", "core.repositoryformatversion")

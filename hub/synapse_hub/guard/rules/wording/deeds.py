@@ -28,7 +28,7 @@ from synapse_hub.guard.rules.model.facts import (
 )
 from synapse_hub.guard.rules.verdicts.objections import Harm
 from synapse_hub.guard.rules.wording import phrases, shown_ids
-from synapse_hub.guard.shell.model.effects import UNKNOWN_REVISION, Discards, Removes, Writes
+from synapse_hub.shell.model.effects import UNKNOWN_REVISION, Discards, Removes, Writes
 
 _MAX_NAMED_FILES = 10
 _VERBS_OF_EDITS = {

@@ -15,7 +15,7 @@ from synapse_hub.guard.rules.verdicts.decision import Decision, Ruling
 from synapse_hub.guard.rules.verdicts.objections import Final
 from synapse_hub.guard.rules.wording import advice, git_changes, holder_advice, phrases, reasons, repeated_commits
 from synapse_hub.guard.rules.wording.holder_advice import SCOPE_CONFLICT, Reader
-from synapse_hub.guard.shell.git.forge_commands import DELETING_MERGE
+from synapse_hub.shell.git.forge_commands import DELETING_MERGE
 
 # A wait ends with the turns of these files' writers, so it need not name every file.
 _MAX_AWAITED_FILES = 10

@@ -23,7 +23,7 @@ from synapse_hub.guard.rules.wording import advice, holder_advice, phrases
 from synapse_hub.guard.rules.wording.advice import OVERRIDE, commit_lines, git_only_options, with_options
 from synapse_hub.guard.rules.wording.holder_advice import Reader
 from synapse_hub.guard.rules.wording.phrases import Holders
-from synapse_hub.guard.shell.model.effects import CommitOptions
+from synapse_hub.shell.model.effects import CommitOptions
 
 _PATTERNS = frozenset("*?[\\")
 # How many names a command has that people can still read, and one that only agents do.

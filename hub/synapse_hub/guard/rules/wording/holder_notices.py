@@ -20,7 +20,7 @@ from synapse_hub.guard.rules.model.facts import (
 from synapse_hub.guard.rules.verdicts.decision import Decision
 from synapse_hub.guard.rules.verdicts.objections import Harm, Objection
 from synapse_hub.guard.rules.wording import deeds, phrases
-from synapse_hub.guard.shell.model.effects import Removes
+from synapse_hub.shell.model.effects import Removes
 
 
 class CarriedNotice(NamedTuple):

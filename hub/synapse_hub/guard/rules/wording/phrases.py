@@ -13,7 +13,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.rules.model.facts import Loss, NamedCommit
 from synapse_hub.guard.rules.model.owners import Owner
 from synapse_hub.guard.rules.verdicts.objections import Harm
-from synapse_hub.guard.shell.model.effects import Discards, Removes, Writes
+from synapse_hub.shell.model.effects import Discards, Removes, Writes
 
 Holders = Mapping[str, Sequence[Owner]]
 """For each file, those whose work in it is at stake."""

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from synapse_hub.guard.calls.intent import sed_preview
-from synapse_hub.guard.shell.parser import read
+from synapse_hub.shell.parser import read
 from tests.simulated_agent.agent import SimulatedAgent
 
 needs_gnu_sed = pytest.mark.skipif(

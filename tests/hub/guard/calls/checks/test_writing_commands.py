@@ -14,7 +14,7 @@ from synapse_hub.guard.calls.checks import writing_commands
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent.call_steps import steps_of
-from synapse_hub.guard.shell.parser import read
+from synapse_hub.shell.parser import read
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.waiting import until

@@ -7,7 +7,7 @@ from synapse_git.history.lines.writers import CallKind
 from synapse_hub.guard.calls.intent import call_kinds, purposes
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.rules.commands import table
-from synapse_hub.guard.shell.parser import read
+from synapse_hub.shell.parser import read
 
 WRITERS = [
     "go generate ./...",

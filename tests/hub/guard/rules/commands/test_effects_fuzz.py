@@ -18,9 +18,9 @@ from hypothesis import strategies as st
 
 from synapse_hub.guard.rules.commands.resolve import expanded, settled
 from synapse_hub.guard.rules.commands.table import endangered, step_of
-from synapse_hub.guard.shell.files.file_commands import describe, may_write
-from synapse_hub.guard.shell.model import effects
-from synapse_hub.guard.shell.parser import TooComplex, read
+from synapse_hub.shell.files.file_commands import describe, may_write
+from synapse_hub.shell.model import effects
+from synapse_hub.shell.parser import TooComplex, read
 from tests.faults import scale
 from tests.hub.guard.rules.commands.scratch_repository import MARK_AS_GUARDED, environment
 

@@ -1,0 +1,24 @@
+"""Commands that install a project's dependencies. They write manifests, lock files and ignored files, and no source."""
+
+from __future__ import annotations
+
+from synapse_git.base import package_managers
+from synapse_hub.shell.model.command import Command
+from synapse_hub.shell.model.options import arguments
+
+_VALUED = "C F w prefix filter workspace cwd dir directory project"
+
+
+def is_install(command: Command) -> bool:
+    program, words = command.program, command.words[1:]
+    if program.startswith("python") and words[:2] == ["-m", "pip"]:
+        program, words = "pip", words[2:]
+    if program.startswith("python") and words[:2] == ["-m", "venv"]:
+        return True
+    manager = package_managers.of_program(program)
+    if manager is None:
+        return False
+    operands = [word or "?" for word in arguments(words, _VALUED, leading=True).operands[:2]]
+    if not operands:
+        return program in ("yarn", "bundle")
+    return not {operands[0], "+".join(operands)}.isdisjoint(manager.verbs.split())

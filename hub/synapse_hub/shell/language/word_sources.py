@@ -1,0 +1,34 @@
+"""Track from which commands of a line an unknown word may come: by a pipe, a substitution or a variable."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+
+from tree_sitter import Node
+
+from synapse_hub.shell.language.syntax import text_of
+from synapse_hub.shell.model.command import Command
+
+_VARIABLE = re.compile(r"\$\{?(\w+)")
+
+
+class WordSources:
+    """A set of sources has one bit for each command, by its `Order.number`."""
+
+    def __init__(self) -> None:
+        self._variables: dict[str, int] = {}
+
+    def of(self, commands: Sequence[Command], words: Iterable[Node] = ()) -> int:
+        """Collect ``commands``, their own sources, and those of the variables in ``words``."""
+        sources = 0
+        for command in commands:
+            if command.words:
+                sources |= command.sources | 1 << command.order.number
+        for word in words if self._variables else ():
+            for name in _VARIABLE.findall(text_of(word)):
+                sources |= self._variables.get(name, 0)
+        return sources
+
+    def assign(self, name: str, sources: int) -> None:
+        self._variables[name] = sources

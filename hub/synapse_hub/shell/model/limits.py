@@ -1,0 +1,53 @@
+"""The limits that keep the cost of reading a line in proportion to its length. A line beyond one is refused."""
+
+from __future__ import annotations
+
+import time
+from enum import Enum
+
+from synapse_hub.shell.model.command import TooComplex
+
+# The kernel refuses a longer path.
+MAX_PATH_CHARACTERS = 4096
+# For whatever no other limit catches.
+_MAX_CPU_S = 5.0
+
+
+class Limit(Enum):
+    """Each has its maximum, and what is counted."""
+
+    ALIASES = 100, "uses of Git's aliases"
+    EXPANDED_CHARACTERS = 8_000_000, "characters from variables, braces and substitutions"
+    EXPANDED_WORDS = 100_000, "words from variables, braces and substitutions"
+    FIND_ACTIONS = 100, "actions in one find"
+    NAMES = 1000, "variables and functions"
+    NEW_CHECKOUTS = 100, "new checkouts"
+    PIPELINE = 100, "commands in one pipeline"
+    REDIRECTIONS = 100, "redirections on one command"
+    # `fnmatch` takes quadratic time to compile a pattern with many open brackets.
+    WILDCARD = 1000, "characters in one wildcard"
+    WRAPPERS = 32, "wrappers around one program"
+
+    def check(self, count: int) -> None:
+        """Raises: TooComplex."""
+        maximum, counted = self.value
+        if count > maximum:
+            raise TooComplex(f"the command has more than {maximum:,} {counted}. Split it, or put it into a script")
+
+
+class Budget:
+    """What one line has used so far. Expansion can multiply it: ``a=$a$a``."""
+
+    def __init__(self) -> None:
+        self._began = time.thread_time()
+        self._words = 0
+        self._characters = 0
+
+    def spend(self, *, words: int = 0, characters: int = 0) -> None:
+        """Also checks the time. Raises: TooComplex."""
+        self._words += words
+        self._characters += characters
+        Limit.EXPANDED_WORDS.check(self._words)
+        Limit.EXPANDED_CHARACTERS.check(self._characters)
+        if time.thread_time() - self._began > _MAX_CPU_S:
+            raise TooComplex("the command takes too long to read. Split it")

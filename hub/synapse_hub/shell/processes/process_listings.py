@@ -1,0 +1,114 @@
+"""The output of the programs that give ``kill`` its PIDs: ``pgrep``, ``pidof``, ``lsof``, ``fuser``, ``ps``, ``cat``.
+
+The programs are not run. In a table, only the columns by which people pick a process are real.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+
+import psutil
+
+from synapse_git.base import files, process_table
+from synapse_git.base.process_table import Entry
+from synapse_hub.shell.files import programs
+from synapse_hub.shell.model.command import Command, Word, joined
+from synapse_hub.shell.model.regex import Unsupported
+from synapse_hub.shell.processes import lsof_listing, process_search
+from synapse_hub.shell.processes.process_search import known_arguments
+
+_MAX_ROW_CHARACTERS = 1000
+_MAX_PID_FILE_BYTES = 256
+_PS_COLUMNS = {
+    "aux": "user,pid,-,-,-,-,-,-,-,-,args",
+    "ef": "user,pid,ppid,-,-,-,-,args",
+    "ax": "pid,-,-,-,args",
+    "x": "pid,-,-,-,args",
+    "e": "pid,-,-,comm",
+    "A": "pid,-,-,comm",
+}
+
+
+def output_of(command: Command, earlier: Sequence[Command]) -> Word:
+    """What ``command`` prints after the ``earlier`` ones of its line; None if that is unknown.
+
+    An empty listing is unknown too, since the line may start the process first.
+    """
+    try:
+        rows = _rows(command, earlier)
+    except (Unsupported, OSError):
+        return None
+    return "".join(f"{row}\n" for row in rows) or None
+
+
+def _rows(command: Command, earlier: Sequence[Command]) -> list[str]:
+    match command.program, command.words[1:]:
+        case "pgrep", words:
+            return _pgrep(words)
+        case "pidof", words:
+            newest_first = reversed(process_search.by_name(known_arguments(words, "x")))
+            pids = _table(newest_first, "pid")
+            return [" ".join(pids)] if pids else []
+        case "fuser", words:
+            return _table(process_search.by_use(known_arguments(words, "", "n"), command.directory), "pid")
+        case "lsof", words:
+            return lsof_listing.rows(words, command.directory)
+        case "ps", [str(form)] if columns := _PS_COLUMNS.get(form.lstrip("-").rstrip("w")):
+            return ["HEADER", *_table(process_table.entries(), columns)]
+        case "ps", ["-eo" | "-Ao" | "axo" | "-axo", str(columns)]:
+            header = [] if columns.endswith("=") else ["HEADER"]
+            return [*header, *_table(process_table.entries(), columns.replace("=", ""))]
+        case "cat", [str(name)] if all(map(programs.only_reads, earlier)):
+            return _pid_file(joined(command.directory, name))
+    return []
+
+
+def _table(listed: Iterable[Entry], columns: str) -> list[str]:
+    rows = []
+    for process in listed:
+        with suppress(psutil.Error, OSError):
+            row = " ".join(_cell(process, column) for column in columns.split(","))
+            rows.append(row.replace("\n", " ")[:_MAX_ROW_CHARACTERS])
+    return rows
+
+
+def _cell(process: Entry, column: str) -> str:
+    match column:
+        case "pid":
+            return str(process.pid)
+        case "ppid":
+            return str(process.ppid())
+        case "user":
+            return process.username()
+        case "comm":
+            return process.name()
+        case "args" | "cmd" | "command":
+            return " ".join(process.cmdline())
+        case "-":
+            return "-"
+    raise Unsupported
+
+
+def _pgrep(words: Sequence[Word]) -> list[str]:
+    given = process_search.pgrep_arguments(words, "a list-full l list-name")
+    if sys.platform == "darwin":  # there -a only includes the caller's ancestors
+        lists_arguments = given.has("l") and given.has("f")
+    else:
+        lists_arguments = given.has("a", "list-full")
+    if lists_arguments:
+        columns = "pid,args"
+    elif given.has("l", "list-name"):
+        columns = "pid,comm"
+    else:
+        columns = "pid"
+    return _table(process_search.by_pattern(given), columns)
+
+
+def _pid_file(path: str) -> list[str]:
+    if not os.path.isabs(path) or not os.path.isfile(path) or not 0 < os.path.getsize(path) < _MAX_PID_FILE_BYTES:
+        return []
+    lines = os.fsdecode(files.read(path, _MAX_PID_FILE_BYTES)).splitlines()
+    return lines if all(map(str.isdecimal, lines)) else []
