@@ -33,8 +33,14 @@ _LONG_FIRST = (
     "tests/days/test_days.py",
     *("tests/test_documents.py", "tests/hub/guard/calls/test_commands.py", "tests/e2e/", "tests/landing/"),
     *("tests/faults/", "tests/machine/", "tests/hub/guard/calls/", "tests/hub/team/", "tests/history/", "tests/cli/"),
-    *("tests/hooks/", "tests/changes/", "tests/hub/guard/git/", "tests/hub/guard/rules/", "tests/hub/watch/"),
-    *("tests/hub/guard/claims/", "tests/hub/guard/work/", "tests/hub/test_", "tests/invariants/", "tests/hub/api/"),
+    *("tests/hooks/", "tests/changes/", "tests/hub/guard/git_hooks/", "tests/hub/guard/rules/", "tests/hub/watch/"),
+    *(
+        "tests/hub/guard/claims/",
+        "tests/hub/guard/line_authors/",
+        "tests/hub/test_",
+        "tests/invariants/",
+        "tests/hub/api/",
+    ),
     "",
 )
 

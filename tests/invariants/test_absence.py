@@ -15,9 +15,9 @@ from synapse_git.cli.common.context import Context
 from synapse_hub.core.commands import BindName, EndSessions, ExtendLeases
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.verdict import Question, Verdict
+from synapse_hub.guard.line_authors.git_operation import Operation
 from synapse_hub.guard.rules.model.facts import ChangeContext
-from synapse_hub.guard.work.git_operation import Operation
-from tests.hub.guard.git.refusals import refusal_of
+from tests.hub.guard.git_hooks.refusals import refusal_of
 from tests.hub.services import FakeClock, Rig, running, take
 
 SECRET = hashlib.sha256(b"mine").hexdigest()

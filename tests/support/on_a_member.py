@@ -15,7 +15,7 @@ _ALWAYS = (
     "tests/hub/guard/calls/test_three_agents.py",
     "tests/hub/guard/claims/test_discarded_work.py",
     "tests/hub/guard/claims/test_handoff.py",
-    "tests/hub/guard/work/test_adoption.py",
+    "tests/hub/guard/line_authors/test_adoption.py",
     "tests/invariants/test_command_line_model.py",
 )
 _IN_THE_LONG_FORM = (
@@ -23,8 +23,8 @@ _IN_THE_LONG_FORM = (
     "tests/cli/review/test_comment.py",
     "tests/hub/guard/calls/checks/",
     "tests/hub/guard/sessions/test_true_notices.py",
-    "tests/hub/guard/work/test_left_over_work.py",
-    "tests/hub/guard/work/test_succession.py",
+    "tests/hub/guard/line_authors/test_left_over_work.py",
+    "tests/hub/guard/line_authors/test_succession.py",
     "tests/isolation/split/test_split.py",
 )
 DAILY_WORK = _ALWAYS + _IN_THE_LONG_FORM if LONG else _ALWAYS

@@ -18,10 +18,10 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.repo import config_places, git, setup_scope
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.guard.line_authors import git_settings
 from synapse_hub.guard.rules.commands import table
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_settings
 from synapse_hub.shell.files import programs
 from synapse_hub.shell.files.new_checkouts import made_checkout
 from synapse_hub.shell.parser import TooComplex, read

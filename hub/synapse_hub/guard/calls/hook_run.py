@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Located
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.work.checkouts import CheckoutLookup, Located
 
 
 class HookRun(NamedTuple):

@@ -10,7 +10,7 @@ from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo import checkout, checkout_ids, refs
 from synapse_hub.guard.claims.after_commit import AfterCommit
-from synapse_hub.guard.work.checkouts import Checkouts
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.service.services import Services
 
 # A worktree that was renamed, and not by Git, is found again at the next command in it.

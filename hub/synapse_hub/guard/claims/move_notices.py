@@ -18,9 +18,9 @@ from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.verdict import Question
 from synapse_hub.guard.claims.finished import Ending
 from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.notice_kinds import Committed
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.work.work_owners import WorkOwners
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 from synapse_hub.service.verdicts import Caller, QueryTrial

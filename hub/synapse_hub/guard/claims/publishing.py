@@ -20,8 +20,8 @@ from synapse_hub.core.foreign_edits import SeenChange
 from synapse_hub.guard.claims.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.loss_reports import LossReports
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.transport.event_loop import EventLoop
-from synapse_hub.guard.work.checkouts import Checkouts
 from synapse_hub.service import claimed_files
 from synapse_hub.service.services import Services
 from synapse_hub.watch.repository_history import RepositoryHistory

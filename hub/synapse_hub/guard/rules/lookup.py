@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import assert_never
 
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.rules import git_refusals, hooks_path_lookups, process_lookups
 from synapse_hub.guard.rules.branches import (
     branch_drops,
@@ -39,7 +40,6 @@ from synapse_hub.guard.rules.model.facts import (
 )
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.stash import stash_lookups, stash_states
-from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.shell.model.effects import (
     Administers,
     Cleans,

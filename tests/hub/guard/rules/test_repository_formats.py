@@ -12,7 +12,7 @@ from synapse_git.merging import trial_merge
 from synapse_git.repo import checkout, refs
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.checkouts.head_moves import HeadMoves
-from synapse_hub.guard.work import git_operation
+from synapse_hub.guard.line_authors import git_operation
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import Box
 from tests.support.hooking import GIT, picture, since

@@ -13,6 +13,8 @@ from functools import partial
 from synapse_git.base import processes
 from synapse_git.repo import commit_lists, ref_lists, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.line_authors import git_operation
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.rules.model.facts import (
     DroppedCommits,
     Fact,
@@ -22,8 +24,6 @@ from synapse_hub.guard.rules.model.facts import (
     Stash,
     UsedWorktree,
 )
-from synapse_hub.guard.work import git_operation
-from synapse_hub.guard.work.checkouts import Checkouts
 
 # `kill` returns before the process has exited.
 _EXIT_WAIT_S = 0.3

@@ -9,11 +9,11 @@ from synapse_git.repo import checkout, refs
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.checks import gone_branches
+from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.rules.branches import branch_drops, rev_lists
 from synapse_hub.guard.rules.model.facts import Finding, UnnamedTargets
 from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.model.tips import UNKNOWN_TIP
-from synapse_hub.guard.work import branch_logs
 from synapse_hub.shell.files.programs import git_verb
 from synapse_hub.shell.git.git_words import GitWords, invocation
 from synapse_hub.shell.language import unknown_words

@@ -9,7 +9,7 @@ from itertools import islice
 
 from synapse_git.base import repo_paths
 from synapse_git.history.attribution.writing_steps import Scope, WritingStep
-from synapse_hub.guard.work import real_directories
+from synapse_hub.guard.line_authors import real_directories
 from synapse_hub.shell.model.command import Command, joined
 
 # How many of a step's paths are looked up on the disk.

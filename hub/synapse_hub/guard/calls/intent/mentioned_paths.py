@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.dialects.agent_event import AgentEvent
-from synapse_hub.guard.work import named_paths, real_directories
+from synapse_hub.guard.line_authors import named_paths, real_directories
 from synapse_hub.shell.files import programs
 from synapse_hub.shell.model.command import Command, joined
 

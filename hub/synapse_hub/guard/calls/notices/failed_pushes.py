@@ -15,7 +15,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.notices import worktree_notices
-from synapse_hub.guard.git.push_check import PUSH_HAS_RUN
+from synapse_hub.guard.git_hooks.push_check import PUSH_HAS_RUN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import phrases
 

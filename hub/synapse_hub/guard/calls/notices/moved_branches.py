@@ -29,12 +29,12 @@ from synapse_hub.guard.calls.intent import branch_movers
 from synapse_hub.guard.calls.intent.branch_movers import Evidence, Mover
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.notices import commit_loss_reports
+from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.rules.head import commit_owners
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import shown_ids
 from synapse_hub.guard.sessions.authors import Author
-from synapse_hub.guard.work import branch_logs
 from synapse_hub.shell.model.effects import EndsPullRequest
 
 _MAX_REMEMBERED_CALLS = 100

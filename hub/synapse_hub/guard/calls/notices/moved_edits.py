@@ -18,10 +18,10 @@ from synapse_git.views import stashed_work
 from synapse_git.views.stashed_work import LeftWork, Whereabouts
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.line_authors import prompts
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
-from synapse_hub.guard.work import prompts
 from synapse_hub.shell.model.effects import Discards, TakesStash
 from synapse_hub.watch.repository_history import RepositoryHistory
 

@@ -12,11 +12,11 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
+from synapse_hub.guard.line_authors.git_operation import open_merges
 from synapse_hub.guard.rules.branches import pull_lookups
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Guard, Scene
 from synapse_hub.guard.rules.wording import advice, phrases
-from synapse_hub.guard.work.git_operation import open_merges
 
 
 def report(guard: Guard, run: HookRun, pull: WatchedPull) -> None:

@@ -23,10 +23,10 @@ from synapse_hub.guard.calls.notices import wording
 from synapse_hub.guard.claims import move_notices
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.rules.commands import own_commands, resolve
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched
-from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
 from synapse_hub.shell.parser import TooComplex
 

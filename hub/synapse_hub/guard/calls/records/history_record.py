@@ -21,10 +21,10 @@ from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.call_scopes import Surroundings
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.guard.line_authors import real_directories
+from synapse_hub.guard.line_authors.named_paths import relative, resolved
+from synapse_hub.guard.line_authors.sync_points import by_repository
 from synapse_hub.guard.transport import receipts
-from synapse_hub.guard.work import real_directories
-from synapse_hub.guard.work.named_paths import relative, resolved
-from synapse_hub.guard.work.sync_points import by_repository
 from synapse_hub.watch import file_clock
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.repository_history import RepositoryHistory

@@ -11,7 +11,7 @@ from synapse_git.changes.work.checkout_work import Work
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.work.work_owners import WorkOwners
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.shell.model.effects import Step
 
 _FORCED_ADD = re.compile(r"-[a-zA-Z]*f[a-zA-Z]*|--force|--chmod.*")

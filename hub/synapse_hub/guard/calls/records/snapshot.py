@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.work.git_operation import operation_keys
+from synapse_hub.guard.line_authors.git_operation import operation_keys
 from synapse_hub.watch import other_processes
 
 _MAX_HEAD_MOVES = 20

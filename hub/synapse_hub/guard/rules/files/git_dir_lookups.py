@@ -12,10 +12,10 @@ from synapse_git.repo import checkout, git_locks, operations, refs, unseen_workt
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.unseen_worktrees import Unseen
 from synapse_hub.checkouts import changed_paths
+from synapse_hub.guard.line_authors.git_operation import open_merges, rebase_key
+from synapse_hub.guard.line_authors.named_paths import resolved
 from synapse_hub.guard.rules.model.facts import Damage, Fact, Operation, PrunedWorktree
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.work.git_operation import open_merges, rebase_key
-from synapse_hub.guard.work.named_paths import resolved
 from synapse_hub.shell.model.effects import GivesUp, PrunesWorktrees
 
 # Where agents find our hooks in a checkout. Git ignores these files, so it cleans them away.

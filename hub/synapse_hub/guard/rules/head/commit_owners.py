@@ -10,9 +10,9 @@ from collections.abc import Collection, Mapping, Sequence
 from synapse_git.merging import dropped_commits
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
+from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.rules.model.owners import OWN, Owner
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.work import branch_logs
 
 
 def of_dropped(

@@ -9,12 +9,12 @@ from synapse_git.merging import dropped_commits, merged_branches
 from synapse_git.repo import commit_lists, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import Action
+from synapse_hub.guard.line_authors.authorship import rebase_step_key
+from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.rules.head import commit_owners, named_commits
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact
 from synapse_hub.guard.rules.model.owners import OWN
 from synapse_hub.guard.rules.model.scene import Scene
-from synapse_hub.guard.work.authorship import rebase_step_key
-from synapse_hub.guard.work.git_operation import rebase_key
 
 _MAX_LOG_ENTRIES = 1000
 

@@ -9,10 +9,10 @@ from synapse_git.agents.consent import PERSON, Degree, Stake
 from synapse_git.agents.rights import Relation
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
+from synapse_hub.guard.line_authors import shown_work
+from synapse_hub.guard.line_authors.checkouts import CheckoutLookup
 from synapse_hub.guard.rules.model import owners
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.work import shown_work
-from synapse_hub.guard.work.checkouts import CheckoutLookup
 
 
 def added_to(guard: Guard, agent: str, stake: Stake) -> Stake:

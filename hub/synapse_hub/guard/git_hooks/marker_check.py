@@ -18,9 +18,9 @@ from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_operation
 
 _MAX_NAMED_FILES = 10
 

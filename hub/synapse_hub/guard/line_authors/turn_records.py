@@ -25,7 +25,7 @@ from synapse_git.history.storage import location, makers, turn_ends, turns
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, git, guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.work import git_settings
+from synapse_hub.guard.line_authors import git_settings
 from synapse_hub.watch.histories import Histories
 
 _MAX_SESSIONS = 1000

@@ -18,9 +18,9 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.claim import comparable
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.guard.commands import passed_work
-from synapse_hub.guard.commands.publish_queue import PublishQueue
 from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.own_commands import passed_work
+from synapse_hub.guard.own_commands.publish_queue import PublishQueue
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model import owners
 from synapse_hub.guard.rules.model.facts import Claimed, Fact, Finding, NamedWork, Place, Question

@@ -14,7 +14,7 @@ from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
 from synapse_hub.checkouts.head_moves import Move
-from synapse_hub.guard.work import branch_logs
+from synapse_hub.guard.line_authors import branch_logs
 
 _MAX_COMPARED_COMMITS = 100
 _MAX_MESSAGE_BYTES = 1 << 20

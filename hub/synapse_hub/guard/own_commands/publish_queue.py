@@ -16,8 +16,8 @@ from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import processes
 from synapse_git.repo import ancestry, git, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.commands import publish_targets
-from synapse_hub.guard.commands.publish_targets import PublishTarget
+from synapse_hub.guard.own_commands import publish_targets
+from synapse_hub.guard.own_commands.publish_targets import PublishTarget
 from synapse_hub.guard.rules.model.scene import Guard
 
 

@@ -11,8 +11,8 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import AnotherHub, CheckoutError, SynapseError
 from synapse_git.repo import checkout, checkout_ids, git, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.line_authors import git_settings, real_directories
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_settings, real_directories
 from synapse_hub.writer import Hub
 
 

@@ -9,11 +9,11 @@ from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.claims.problems import Problem
 from synapse_hub.guard.claims.proposed_change import ProposedChange
-from synapse_hub.guard.git import running_commit
-from synapse_hub.guard.git.inspection import Staged
+from synapse_hub.guard.git_hooks import running_commit
+from synapse_hub.guard.git_hooks.inspection import Staged
+from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules.model.facts import ChangeContext, GitChange, Place
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_operation
 
 
 def describe(hook: HookCall, change: ProposedChange, staged: Staged, problem: Problem) -> GitChange:

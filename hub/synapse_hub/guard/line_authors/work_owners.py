@@ -17,8 +17,8 @@ from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import git, ref_lists, uncommitted
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.work.agent_staging import AgentStaging
-from synapse_hub.guard.work.named_paths import files_in
+from synapse_hub.guard.line_authors.agent_staging import AgentStaging
+from synapse_hub.guard.line_authors.named_paths import files_in
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 

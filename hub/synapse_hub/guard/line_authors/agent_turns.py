@@ -13,8 +13,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.dialects.origins import Origin
-from synapse_hub.guard.work import parked_work, triggers
-from synapse_hub.guard.work.turn_records import TurnPrompt, TurnRecords
+from synapse_hub.guard.line_authors import parked_work, triggers
+from synapse_hub.guard.line_authors.turn_records import TurnPrompt, TurnRecords
 from synapse_hub.watch.histories import Histories
 
 _LONGEST_STOP_HOOK_S = 600.0

@@ -18,7 +18,7 @@ from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
-from synapse_hub.guard.git import running_commit
+from synapse_hub.guard.git_hooks import running_commit
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from synapse_git.base import repo_paths
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.work import real_directories
+from synapse_hub.guard.line_authors import real_directories
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 

@@ -17,17 +17,17 @@ from synapse_hub.guard.claims.commit_check import CommitCheck
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
-from synapse_hub.guard.git import line_owner_check, refusal_context, stray_check
-from synapse_hub.guard.git.inspection import NO_COMMIT, Inspection, Objector, Staged
-from synapse_hub.guard.git.line_owner_check import StagedLines
+from synapse_hub.guard.git_hooks import line_owner_check, refusal_context, stray_check
+from synapse_hub.guard.git_hooks.inspection import NO_COMMIT, Inspection, Objector, Staged
+from synapse_hub.guard.git_hooks.line_owner_check import StagedLines
+from synapse_hub.guard.line_authors import git_operation
+from synapse_hub.guard.line_authors.refused_sweeps import RefusedSweeps
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model.facts import Finding, GitChange, Question
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_operation
-from synapse_hub.guard.work.refused_sweeps import RefusedSweeps
 from synapse_hub.shell.model.effects import CommitOptions
 
 # Maximum Git processes for which the overridden paths are remembered, so that each override is logged once.

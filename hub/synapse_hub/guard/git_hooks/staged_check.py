@@ -9,8 +9,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action
-from synapse_hub.guard.git import reset_check
-from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.git_hooks import reset_check
+from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall

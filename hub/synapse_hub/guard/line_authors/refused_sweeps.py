@@ -19,8 +19,8 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import index_entries
 from synapse_hub.checkouts.index_entries import UNMERGED, FileEntries
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.work.work_owners import WorkOwners
 
 # A change of the record's form needs another kind.
 _KIND = "swept-entries-1"

@@ -8,8 +8,8 @@ from collections.abc import Collection
 from synapse_git.base import processes, repo_paths
 from synapse_git.base.constants import PRIVATE_INDEX
 from synapse_git.repo import git
+from synapse_hub.guard.line_authors.git_operation import GIT_OPTIONS
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work.git_operation import GIT_OPTIONS
 from synapse_hub.shell.git import commit_options
 from synapse_hub.shell.git.git_words import GitWords, Invocation
 from synapse_hub.shell.model.effects import CommitOptions

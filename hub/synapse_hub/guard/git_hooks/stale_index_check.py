@@ -7,13 +7,13 @@ import os
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import stale_index
 from synapse_hub.guard.claims import overrides, proposed_change
-from synapse_hub.guard.git import running_commit
+from synapse_hub.guard.git_hooks import running_commit
+from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model.facts import Finding, Place, StaleIndex
 from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_operation
 
 
 def check(guard: Guard, hook: HookCall, author: Author, here: Checkout) -> list[str]:

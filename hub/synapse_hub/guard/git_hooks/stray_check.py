@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules.files import stray_entries
 from synapse_hub.guard.rules.model.facts import Place, StrayEntries
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_operation
 
 
 def find(hook: HookCall, change: ProposedChange, env: Mapping[str, str]) -> StrayEntries | None:

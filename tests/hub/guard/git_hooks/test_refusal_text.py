@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from synapse_hub.guard.line_authors.git_operation import Operation
 from synapse_hub.guard.rules.model.facts import ChangeContext
-from synapse_hub.guard.work.git_operation import Operation
-from tests.hub.guard.git.refusals import refusal_of
+from tests.hub.guard.git_hooks.refusals import refusal_of
 from tests.support.box import Box
 
 FREE = ["free", "many/free"]

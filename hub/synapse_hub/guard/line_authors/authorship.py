@@ -15,9 +15,9 @@ from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.makers import Kind, Maker
 from synapse_git.repo import refs, temporary_worktrees
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.line_authors.commit_copies import CommitCopies
+from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.work.commit_copies import CommitCopies
-from synapse_hub.guard.work.git_operation import rebase_key
 from synapse_hub.watch.histories import Histories
 
 _MAX_EXPECTED_COMMITS = 1000

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.work.named_paths import files_in
+from synapse_hub.guard.line_authors.named_paths import files_in
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.repository_history import RepositoryHistory
 

@@ -16,8 +16,8 @@ from synapse_hub.guard.claims.commit_check import CommitCheck
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
-from synapse_hub.guard.git import running_command
-from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.git_hooks import running_command
+from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.branches import forced_pushes, push_lookups, pushed_amends
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, Finding

@@ -6,12 +6,12 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.reset_reverts import ResetReverts, Reverted
 from synapse_hub.guard.claims import proposed_change
 from synapse_hub.guard.claims.proposed_change import ProposedChange
-from synapse_hub.guard.git.inspection import Staged
+from synapse_hub.guard.git_hooks.inspection import Staged
+from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules.model.facts import Finding, RevertingCommit
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.guard.work import git_operation
 
 
 def find(resets: ResetReverts, hook: HookCall, author: Author, here: Checkout) -> tuple[Reverted | None, list[str]]:

@@ -10,8 +10,8 @@ from synapse_git.agents.rights import Verb, Verdict
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.proposed_change import ProposedChange
-from synapse_hub.guard.git import committed_corrections, refusal_context
-from synapse_hub.guard.git.inspection import Staged
+from synapse_hub.guard.git_hooks import committed_corrections, refusal_context
+from synapse_hub.guard.git_hooks.inspection import Staged
 from synapse_hub.guard.rules.files import commit_lookups
 from synapse_hub.guard.rules.model.facts import Commit, Finding, StagedFile
 from synapse_hub.guard.rules.model.owners import PERSON

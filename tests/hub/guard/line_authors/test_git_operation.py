@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from synapse_hub.guard.work import git_operation
+from synapse_hub.guard.line_authors import git_operation
 
 
 @contextmanager

@@ -11,8 +11,8 @@ from synapse_hub.guard.claims import overrides
 from synapse_hub.guard.claims.after_commit import AfterCommit
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
-from synapse_hub.guard.git import running_command
-from synapse_hub.guard.git.change_checks import ChangeChecks
+from synapse_hub.guard.git_hooks import running_command
+from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.branches import ref_lookups
 from synapse_hub.guard.rules.model.facts import Finding
