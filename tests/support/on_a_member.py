@@ -12,7 +12,7 @@ _ALWAYS = (
     "tests/changes/test_with_agents.py",
     "tests/e2e/test_pull_requests.py",
     "tests/hub/guard/calls/checks/test_line_claims.py",
-    "tests/hub/guard/calls/test_three_agents.py",
+    "tests/hub/guard/agent_hooks/test_three_agents.py",
     "tests/hub/guard/claims/test_discarded_work.py",
     "tests/hub/guard/claims/test_handoff.py",
     "tests/hub/guard/line_authors/test_adoption.py",

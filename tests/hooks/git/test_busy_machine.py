@@ -12,7 +12,7 @@ from synapse_git import __version__
 from synapse_git.base import hub_process
 from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks import start_hub
-from synapse_hub.guard.calls import unchecked
+from synapse_hub.guard.agent_hooks import unchecked
 from tests.support.hooking import claim
 from tests.support.waiting import until
 

@@ -11,7 +11,7 @@ import pytest
 
 from synapse_git.agents import pending_calls
 from synapse_hub.api.idle_restart import IDLE_S, Growth
-from tests.hub.guard.calls.codex_chat import Chat
+from tests.hub.guard.agent_hooks.codex_chat import Chat
 from tests.hub.watch.watching import is_live, owners
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import until

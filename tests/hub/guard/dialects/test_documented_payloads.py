@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from synapse_hub.guard.calls import unchecked
+from synapse_hub.guard.agent_hooks import unchecked
 from synapse_hub.guard.dialects import dialect_of
 from synapse_hub.guard.dialects.origins import Trigger
 

@@ -1,0 +1,286 @@
+"""Answer the hooks of coding agents, each in its own dialect.
+
+A call that cannot be checked, for whatever reason, is answered by `unchecked`.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import Any, NamedTuple
+
+from synapse_git.agents import unchecked_calls
+from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
+from synapse_git.base.errors import AnotherHub, SynapseError
+from synapse_git.client.hook_protocol import ATTENDED, WAIT
+from synapse_git.repo import git
+from synapse_hub.guard.agent_hooks import copied_work, unchecked
+from synapse_hub.guard.agent_hooks.displaced_hooks import DisplacedHooks
+from synapse_hub.guard.agent_hooks.first_visits import FirstVisits
+from synapse_hub.guard.agent_hooks.hidden_worktrees import HiddenWorktrees, require_directory
+from synapse_hub.guard.agent_hooks.open_calls import OpenCalls
+from synapse_hub.guard.agent_hooks.repeated_hooks import RepeatedHooks
+from synapse_hub.guard.agent_hooks.session_events import SessionEvents
+from synapse_hub.guard.agent_hooks.typed_keys import TypedKeys
+from synapse_hub.guard.agent_hooks.typed_yes import TypedYes
+from synapse_hub.guard.agent_hooks.wait_calls import WaitCalls
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.dialects import dialect_of, short_denials
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, UnknownSender, decode, encode
+from synapse_hub.guard.line_authors import git_settings, real_directories
+from synapse_hub.guard.line_authors.checkouts import CheckoutLookup
+from synapse_hub.guard.notices.news import News
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions import delegates, terminals
+from synapse_hub.guard.transport import receipts
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.shell.parser import TooComplex
+
+log = logging.getLogger("synapse_hub")
+
+
+class _Answer(NamedTuple):
+    """``members``: of the JSON object; ``refusal``: the reason in it, if it denies a call.
+
+    ``to_key``: the whole answer instead, if the prompt is one that `TypedKeys` takes.
+    """
+
+    members: dict[str, Any]
+    refusal: str = ""
+    to_key: str = ""
+
+
+class AgentHooks:
+    """Reads each hook's payload, hands the event to the part of the guard that follows it, and words the answer."""
+
+    def __init__(
+        self,
+        guard: Guard,
+        after_commit: AfterCommit,
+        sessions: SessionEvents,
+        calls: OpenCalls,
+        news: News,
+        guard_log: GuardLog,
+    ) -> None:
+        self._guard = guard
+        self._checkouts = guard.checkouts
+        self._hidden = HiddenWorktrees()
+        self._after_commit = after_commit
+        self._sessions = sessions
+        self._calls = calls
+        self._news = news
+        self._log = guard_log
+        self._displaced = DisplacedHooks(guard.sessions.env)
+        self._first_visits = FirstVisits(guard.sessions)
+        self._keys = TypedKeys(guard, sessions)
+        self._yes = TypedYes(guard.sessions)
+        self._waits = WaitCalls(guard.sessions)
+        self._repeated = RepeatedHooks()
+        self._notices = guard.sessions.notices
+        self._comments = guard.sessions.comments
+        self._is_live = guard.sessions.is_live
+
+    def awaits_word(self, agent: str) -> bool:
+        """Could the person's next prompt approve a call of ``agent``?"""
+        return self._yes.is_awaited(agent)
+
+    def answer(self, hook: HookCall) -> str:
+        """The JSON that the agent's program reads, or a `KeyOrder`; '' if another hub is to be asked.
+
+        ``hook.arguments``: whose hook it is, and its event. A disk that hangs can keep this past the deadline.
+        """
+        receipt = receipts.current()
+        receipt.watch(hook.hook_pid, hook.pid)
+        try:
+            return self._checked(hook)
+        except AnotherHub:
+            receipt.cancel()
+            return ""
+        except TimeoutError:
+            why = unchecked.TOO_SLOW
+        except UnknownSender as error:
+            why = f"{unchecked_calls.UNREADABLE}: {error}"
+        except Malformed as error:
+            why = f"the call cannot be read: {error}"
+        except (SynapseError, TooComplex, OSError) as error:
+            why = str(error)
+        except Exception as error:
+            log.exception("a bug in the answer to an agent's hook")
+            why = f"a bug in synapse-git ({type(error).__name__}), see the hub's log"
+        receipt.cancel()
+        log.warning("a call of %s was not checked: %s", " ".join(hook.arguments), why)
+        return unchecked.answer(hook.arguments, hook.given, hook.directory, why)
+
+    @git.deadline(AGENT_CHECK_DEADLINE_SECONDS)
+    @real_directories.cached()
+    def _checked(self, hook: HookCall) -> str:
+        harness, event_name, *_ = (*hook.arguments, "", "")
+        payload = decode(hook.given)
+        dialect = dialect_of(harness, payload)
+        if event_name != WAIT:
+            event_name = dialect.own_event(payload, event_name)
+        event = dialect.read(payload, event_name)
+        if event.unreadable and event.is_bad_call:
+            raise Malformed(event.unreadable)
+        if event.unreadable:
+            raise UnknownSender(event.unreadable)
+        event = event._replace(
+            directory=real_directories.of(event.directory or hook.directory),
+            hides_directory=dialect.hides_directory,
+            hook_name=event_name,
+            hook_subject=str(payload.get("tool_name") or event.source),
+            arguments=event.arguments or payload.get("toolArgs") or payload.get("tool_input"),
+        )
+        if event_name == WAIT:
+            return self._begin_wait(event, hook, dialect) or encode({})
+        if event.moment is Moment.REDUNDANT:
+            return encode({})
+        if dialect.hides_worktrees and event.subagent:
+            event = self._hidden.locate(event)
+        if event.spawn:
+            self._hidden.expect(event, event.spawn)
+            return encode(dialect.allow())
+        hearing, is_first = self._repeated.hear(harness, event)
+        if not is_first and (refusal := hearing.refusal.result(AGENT_CHECK_DEADLINE_SECONDS)) is not None:
+            return encode(_repeated_answer(dialect, event.moment, refusal))
+        refusal = None
+        try:
+            answer = self._follow(self._sessions.with_parent(event, hook), hook, dialect, event_name)
+            refusal = answer.refusal
+        finally:
+            if is_first:
+                hearing.refusal.set_result(refusal)
+        return answer.to_key or encode(answer.members)
+
+    def _follow(self, event: AgentEvent, hook: HookCall, dialect: Dialect, event_name: str) -> _Answer:
+        if event.moment is Moment.BATCH_END:  # it follows every tool, those that only read too, so it must be cheap
+            if agent := self._sessions.known_agent(event, hook):
+                self._calls.end_batch(agent)
+            if not event.failed:
+                return _Answer(dialect.proceed(event.moment))
+        git_settings.follow_agent(hook, event.directory)
+        installed = list(self._first_visits.protect(event, hook))
+        run = self._sessions.with_trigger(self._look_up(event, hook, dialect))
+        run, about_yes = self._yes.follow(run, dialect)
+        if to_key := self._keys.answer(run, dialect):
+            return _Answer({}, to_key=to_key)
+        run = self._follow_comments(run)
+        self._waits.observe(run, dialect)
+        return self._follow_run(run, hook, dialect, event_name, [*installed, *about_yes])
+
+    def _follow_run(
+        self, run: HookRun, hook: HookCall, dialect: Dialect, event_name: str, remarks: list[str]
+    ) -> _Answer:
+        """``remarks``: lines for the person, as about a guard that this hook has installed."""
+        event = run.event
+        if event.is_in_copy:
+            copied_work.keep_writers(self._guard, run)
+        if event.moment is Moment.PROMPT:
+            self._news.before_turn(run)
+        if event.moment is not Moment.BATCH_END:
+            self._sessions.follow(run)
+        if event.moment is Moment.PROMPT:
+            self._news.after_prompt(run)
+        for_person = "\n".join([*remarks, *self._news.for_person(run, dialect)])
+        if for_person and not dialect.shown:
+            self._notices.add(run.agent, f"{for_person}\nTell the user this.")
+        if event.moment is Moment.BEFORE:
+            answer = self._before_tool(run, hook, dialect)
+        else:
+            answer = _Answer(self._tell_news(run, dialect, event_name))
+        if for_person and dialect.shown:
+            answer.members[dialect.shown] = for_person
+        if lesson := self._keys.follow_turn_end(run, dialect):
+            member = dialect.shown or "lesson"  # our extension for Pi shows only this
+            answer.members[member] = f"{lesson}\n{answer.members.get(member, '')}".rstrip()
+        return answer
+
+    def _begin_wait(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> str:
+        """Only an interactive Claude Code runs this hook in the background. Any other program would wait for it."""
+        if not dialect.program.waits_after or hook.env.get(ATTENDED) != "1" or event.subagent:
+            return ""
+        agent = self._sessions.known_agent(event, hook)
+        self._notices.await_previous_answer(agent)
+        return self._comments.begin_wait(agent) if agent and self._is_live(agent) else ""
+
+    def _follow_comments(self, run: HookRun) -> HookRun:
+        """An agent that goes on needs no waiting hook. If a comment has woken it, that is the prompt of its turn."""
+        event = run.event
+        if event.subagent or event.moment not in (Moment.PROMPT, Moment.BEFORE):
+            return run
+        woken_by = self._comments.end_wait(run.agent)
+        if event.moment is Moment.PROMPT:
+            self._comments.drop_those_in(run.agent, event.prompt)
+        return run._replace(event=event._replace(prompt=event.prompt or woken_by))
+
+    def _tell_news(self, run: HookRun, dialect: Dialect, event_name: str) -> dict[str, Any]:
+        event = run.event
+        if event.interrupted or event.may_drop_answer:
+            receipts.current().cancel()
+        if event.moment is Moment.DECLINED:
+            self._calls.decline(run)
+        if event.moment is Moment.AFTER:
+            self._notices.await_previous_answer(run.agent)
+            self._calls.end(run)
+            self._sessions.after_tool(run)
+        for remark in self._displaced.after_call(run):
+            self._notices.add(run.agent, remark)
+        news = self._news.collect(run, dialect)
+        return dialect.tell("\n".join(news), event_name) if news else dialect.proceed(event.moment)
+
+    def _look_up(self, event: AgentEvent, hook: HookCall, dialect: Dialect) -> HookRun:
+        checkouts = CheckoutLookup(self._checkouts)
+        home = checkouts.around(event.directory)
+        if home:
+            self._displaced.restore(home)
+            self._after_commit.look(home)
+        author = self._sessions.identify(event, hook, home)
+        self._after_commit.look_for_commits_of(author.name)
+        attended, unattended = (hook.env.get(ATTENDED) == value for value in "10")
+        if event.prompts and dialect.headless_arguments:
+            attended = terminals.shows_chat(self._guard.sessions.pid_of(author.name), dialect)
+            event, unattended = event._replace(prompts=attended), False
+        run = HookRun(author, event, home, checkouts, attended, dialect.hookless, dialect.leaves_commands, unattended)
+        return run._replace(shell=hook.env.get("SHELL", ""))
+
+    def _before_tool(self, run: HookRun, hook: HookCall, dialect: Dialect) -> _Answer:
+        if begun := self._waits.run_for_agent(run, hook, dialect):
+            return _Answer(dialect.deny(begun), begun)
+        try:
+            if dialect.hides_worktrees and run.home:
+                require_directory(run.event)
+            self._news.whereabouts.before_call(run)
+            question = self._calls.begin(run)
+            self._news.whereabouts.expect_switch(run)
+            self._displaced.before_call(run)
+        except Denied as denied:
+            refusal = self._refusal(run, denied, dialect)
+            return _Answer(dialect.deny(refusal), refusal)
+        for visited in run.checkouts.visited():  # a worktree that the call enters may have its own core.hooksPath
+            if run.home and visited is not run.home and visited.common_dir == run.home.common_dir:
+                self._displaced.restore(visited)
+        self._keys.note_call(run)
+        if question:
+            return _Answer(dialect.ask(f"synapse-git: {question}"))
+        return _Answer(dialect.permit() if self._waits.permit(run, dialect) else dialect.allow())
+
+    def _refusal(self, run: HookRun, denied: Denied, dialect: Dialect) -> str:
+        """Log a refused call, and return what its agent reads."""
+        if not denied.is_logged:
+            self._log.refusal(run.agent, run.home, Action.EDIT, denied.explanation.headline())
+        explanation = denied.explanation._replace(reason=f"synapse-git: {denied.explanation.reason}")
+        rights = delegates.rights(self._guard.sessions, run.agent)
+        short = short_denials.shorten(explanation.with_notes(*rights, "None of this call ran."), dialect.max_reason)
+        if short.lacks_remedy:
+            self._notices.add(run.agent, f"synapse-git: An earlier call was refused: {denied}")
+        return short.text
+
+
+def _repeated_answer(dialect: Dialect, moment: Moment, refusal: str) -> dict[str, Any]:
+    """For a second hook about the same event. The first one's answer has had the news, or the question."""
+    if refusal:
+        return dialect.deny(refusal)
+    return dialect.allow() if moment is Moment.BEFORE else dialect.proceed(moment)

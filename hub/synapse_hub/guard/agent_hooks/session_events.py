@@ -1,0 +1,308 @@
+"""Follow a session through its hooks: who it is, and when its turns, its subagents and the session itself end."""
+
+from __future__ import annotations
+
+import re
+import threading
+import time
+from contextlib import suppress
+
+from synapse_git.agents import agent_names, pending_calls, run_variables
+from synapse_git.agents.actor import OVER, Actor, ActorKind
+from synapse_git.agents.agent_names import session_of
+from synapse_git.agents.programs import PROGRAMS
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.agent_hooks import other_hooks
+from synapse_hub.guard.agent_hooks.open_calls import OpenCalls
+from synapse_hub.guard.agent_hooks.parents import Parents
+from synapse_hub.guard.agent_hooks.questions import Questions
+from synapse_hub.guard.agent_hooks.turn_ends import TurnEnds
+from synapse_hub.guard.calls.checks.edit_claims import UNIDENTIFIED
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import call_id
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.dialects import DIALECTS
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.guard.line_authors import sync_points, triggers
+from synapse_hub.guard.line_authors.agent_turns import AgentTurns
+from synapse_hub.guard.line_authors.succession import Succession
+from synapse_hub.guard.sessions import delegates, session_processes, teammates
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.sessions.session_ends import SessionEnds
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.threads import in_thread
+from synapse_hub.watch.histories import Histories
+
+_EXIT_WAIT_S = 3.0
+_EXIT_POLL_S = 0.05
+_MAX_SUBAGENTS = 1000
+_CLAIM_OR_CHECK = re.compile(r"synapse-git (claim|check)\b")
+
+
+class SessionEvents:
+    """Names each hook's agent, and updates its session. Methods may raise `CheckoutError`."""
+
+    def __init__(
+        self,
+        sessions: Sessions,
+        ends: SessionEnds,
+        histories: Histories,
+        calls: OpenCalls,
+        claim_ends: ClaimEnds,
+        parents: Parents,
+    ) -> None:
+        self._parents = parents
+        # Held from the end of a session until its parent has its lines.
+        self._ending = threading.RLock()
+        self._sessions = sessions
+        self._ends = ends
+        self._histories = histories
+        self._calls = calls
+        self._succession = Succession(sessions, ends, histories)
+        self._turns = AgentTurns(sessions.env, histories, sessions.id_of)
+        self._questions = Questions(sessions, calls)
+        self._turn_ends = TurnEnds(sessions, calls, self._turns, self._succession, claim_ends)
+        # By the id of a subagent that names no session: the id of its session, '' if there is none.
+        self._session_ids: dict[str, str] = {}
+
+    def with_parent(self, event: AgentEvent, hook: HookCall) -> AgentEvent:
+        """Add the sender's process, and the session for which it works where the payload does not name it.
+
+        A teammate in its own process gets its lead. A subagent that names no session gets the one that had acted last
+        in its process when it began.
+        """
+        event = event._replace(process=agent_names.process_of(hook.pid)[0])
+        event = teammates.as_subagent(self._sessions, event, hook.pid)
+        if event.session or not event.subagent or not PROGRAMS[event.harness].subagents_have_session_ids:
+            return event
+        if event.subagent not in self._session_ids:
+            latest = self._sessions.latest_in(event.process)
+            self._session_ids[event.subagent] = latest.id if latest else ""
+            trim(self._session_ids, _MAX_SUBAGENTS)
+        if parent := self._session_ids.get(event.subagent):
+            return event._replace(session=parent)
+        return event._replace(session=event.subagent, subagent="")
+
+    def identify(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> Author:
+        """Name the agent and note where it is."""
+        is_named = bool(run_variables.chosen_name(hook.env)) or not event.session
+        if event.moment is Moment.START:
+            self._prepare_start(event, hook, home, is_named=is_named)
+        begins = event.moment in (Moment.START, Moment.PROMPT, Moment.BEFORE)
+        known = self._sessions.with_id(event.harness, event.session)
+        begins_session = begins and not event.subagent and _is_new(event, known, is_named=is_named)
+        self._watch_other_hooks(event, hook, home)
+        begins_in = self._synced(home) if begins_session else None
+        if begins_in and event.moment is not Moment.START:
+            self.tend()  # whoever has gone by now has ended before this session began
+        with self._sessions.turn:
+            if begins_in and not is_named:
+                self._succession.leave_other_chats(event, hook.pid)
+            agent = self._name(event, hook, home)
+            self._sessions.seen(agent, hook.pid, home.root if home else "", begins=begins)
+            if begins_session or _is_next_job(event, known):
+                self._parents.note_start(agent, hook.env)
+            if begins_in:
+                with suppress(CheckoutError):
+                    self._succession.begin(agent, event, begins_in)
+        return Author(agent, person=False)
+
+    def _prepare_start(self, event: AgentEvent, hook: HookCall, home: Checkout | None, *, is_named: bool) -> None:
+        """Before a starting session gets its name: let it carry on an earlier one, and end those that are gone."""
+        if not is_named and not event.subagent:
+            with self._sessions.turn:
+                self._succession.carry_on(event, hook.pid, home)
+        self._ends.free_names_soon()
+        self.tend()
+
+    def with_trigger(self, run: HookRun) -> HookRun:
+        """Complete what the hook of a prompt says about who has sent it."""
+        if run.event.moment is not Moment.PROMPT or run.event.subagent:
+            return run
+        trigger = triggers.of_prompt(self._sessions.env, run.agent, run.event)
+        return run._replace(event=run.event._replace(trigger=trigger))
+
+    def known_agent(self, event: AgentEvent, hook: HookCall) -> str:
+        """At the end of a batch: the agent's name without looking at a checkout; '' if no hook has reported it yet.
+
+        After a tool that only reads, no other hook shows that the agent's question has been answered.
+        """
+        is_known = run_variables.chosen_name(hook.env) or self._sessions.with_id(event.harness, event.session)
+        if not is_known:
+            return ""
+        agent = self._name(event, hook, None)
+        self._questions.goes_on(agent)
+        return agent
+
+    def follow(self, run: HookRun) -> None:
+        """Update the session. Before a tool, call this first."""
+        self._turn_ends.check_unanswered()
+        if run.event.awaits_jobs and (session := self._with_running_job(run.agent)):
+            # `copilot -p` reports the session's end after each turn, even if it then waits for a command. If the
+            # session ended now, a commit in that command would be the person's. It may still exit at once.
+            in_thread(self._await_exit, session)
+        elif run.event.subagent or not self._goes_on_elsewhere(run):
+            self._follow_session(run)
+
+    def _follow_session(self, run: HookRun) -> None:
+        event, agent = run.event, run.agent
+        if not event.ran_s or event.moment is Moment.END:
+            self._calls.abandon(agent, subagents=event.moment is Moment.END)
+        self._questions.follow(run)
+        match event.moment:
+            case Moment.BEFORE:
+                self._turn_ends.works(run)
+                if not event.subagent:
+                    self._turns.calls_tool(agent, event, run.home)
+            case Moment.PROMPT:
+                self._follow_prompt(run)
+            case Moment.TURN_END:
+                triggers.note_schedules(self._sessions.env, agent, event.schedules)
+                self._turn_ends.end_turn(run)
+                if DIALECTS[event.harness].silent_at_exit and (session := self._sessions.get(agent)):
+                    in_thread(self._await_exit, session)
+            case Moment.INTERRUPT:
+                self._turn_ends.follow_interrupt(run)
+            case Moment.END if event.has_successor:
+                self._succession.expect_successor(agent)
+            case Moment.END | Moment.SUBAGENT_END if agent != session_of(agent):
+                self._turn_ends.end_subagents_turn(run)
+            case Moment.SUBAGENT_END:  # under a chosen name, subagents count as their session
+                self._calls.abandon(agent)
+            case Moment.END:
+                self._turns.stopped(agent, run.home)
+                self._turn_ends.forget(agent)
+                self._ends.end(agent)
+                self._parents.follow_end(agent)
+        self._parents.follow_work(run)
+
+    def _with_running_job(self, agent: str) -> Actor | None:
+        """Return the agent's session if a background command of it runs, and we can notice its program's exit."""
+        session = self._sessions.get(agent)
+        jobs = [job for history in self._histories.running() for _, job in history.calls.running_jobs()]
+        has_job = any(session_of(job.call.agent) == agent for job in jobs)
+        return session if session and session.pid > 0 and has_job else None
+
+    def _goes_on_elsewhere(self, run: HookRun) -> bool:
+        """Follow an event that concerns only one of the session's processes. False if it concerns the session."""
+        event, agent = run.event, run.agent
+        if event.moment is Moment.END and session_processes.leave(self._sessions, agent, event.process):
+            self._turn_ends.follow_exit(agent, run.home)
+            return True
+        opens = event.moment is Moment.START and event.source != "compact"
+        is_at_prompt = opens or event.moment in (Moment.TURN_END, Moment.INTERRUPT)
+        if not is_at_prompt or not session_processes.leave_turn(self._sessions, agent, event.process):
+            return False
+        if event.moment is not Moment.TURN_END:  # a terminal that opens takes the running call for interrupted
+            self._turn_ends.ignore_logged_interrupt(agent)
+        return True
+
+    def after_tool(self, run: HookRun) -> None:
+        """Call this once the call has ended."""
+        self._turns.ran_tool(session_of(run.agent))
+        self._collect_delegates(run)
+        if _CLAIM_OR_CHECK.search(run.event.command):  # their advice to wait knows nothing of starters
+            for line in delegates.rights(self._sessions, run.agent):
+                self._sessions.notices.add(run.agent, f"synapse-git: {line}")
+        if run.event.interrupted:
+            self._turn_ends.stop(run.agent, run.home)
+
+    def tend(self) -> None:
+        """Periodic housekeeping: end dead sessions, free their names, and notice what no hook reports."""
+        self._end_those_gone()
+        self._turn_ends.tend()
+        self._questions.tend()
+
+    def notice_exits(self) -> None:
+        """End the delegates and workers that have exited without a hook. Their script may go on at once."""
+        with self._ending:
+            running = [session for session in self._sessions.known() if session.pid > 0]
+            if any(session.kind is not ActorKind.INDEPENDENT and session.is_over() for session in running):
+                self._end_those_gone()
+
+    def _end_those_gone(self) -> None:
+        with self._ending:
+            for agent in session_processes.drop_exited(self._sessions):
+                self._turn_ends.follow_exit(agent, None)
+            self._turn_ends.finish_exited_teammates()
+            gone = self._ends.end_those_gone()
+            # A delegate began after its starter, and its lines must arrive before the starter's pass on.
+            for agent in reversed(gone):
+                self._calls.abandon(agent, subagents=True)
+                self._turn_ends.forget(agent)
+                self._parents.follow_end(agent)
+        self._ends.free_names(self._histories.with_work)
+
+    def _collect_delegates(self, run: HookRun) -> None:
+        started = delegates.started_by(self._sessions, run.agent, call_id(run.event))
+        if not started:
+            return
+        self.notice_exits()
+        for delegate in started:
+            self._parents.follow_return(delegate)
+        self._turns.ran_tool(session_of(run.agent))  # they may have written in another repository
+
+    def _follow_prompt(self, run: HookRun) -> None:
+        if run.event.is_teammate:
+            self._turn_ends.works(run)
+        elif not run.event.subagent:
+            self._begin_turn(run)
+
+    def _begin_turn(self, run: HookRun) -> None:
+        event, agent = run.event, run.agent
+        if event.prompt and DIALECTS[event.harness].silent_at_interrupt:
+            self._turn_ends.catch_up(agent, run.home)
+        self._turn_ends.works(run)
+        self._parents.note_prompt(run)
+        self._turns.prompted(agent, event, run.home)
+        if event.is_request:
+            pending_calls.end_prompted(self._sessions.env, agent)
+            pending_calls.move_on(self._sessions.env, agent)
+
+    def _name(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> str:
+        """The name under which the agent's commands act too. Without any id, it cannot be told from others."""
+        env = {**hook.env, **self._sessions.env}
+        git_dir, known = home.git_dir if home else "", self._sessions.known()
+        name = agent_names.of_session(event.harness, event.session, event.subagent, env, git_dir, known)
+        return name or event.harness + UNIDENTIFIED
+
+    def _watch_other_hooks(self, event: AgentEvent, hook: HookCall, home: Checkout | None) -> None:
+        """Call this before any sync point, since those hooks may have written already."""
+        if home and (commands := other_hooks.commands(event, home.outer.root, hook.env)):
+            with self._sessions.turn:
+                session = session_of(self._name(event, hook, home))
+            with suppress(CheckoutError):
+                window = other_hooks.watch(session, home.outer.root, event.process, hook.hook_pid, commands)
+                self._histories.of(home).calls.add_hook_window(window)
+
+    def _synced(self, home: Checkout | None) -> Checkout | None:
+        """None if its history fails. The session still gets its name then, and claims protect its files."""
+        with suppress(CheckoutError):
+            sync_points.sync_repositories(self._histories, [home] if home else [])
+            return home
+        return None
+
+    def _await_exit(self, session: Actor) -> None:
+        """End the session if its process exits after this turn. Whoever started it wants its files at once."""
+        deadline = time.monotonic() + _EXIT_WAIT_S
+        while time.monotonic() < deadline:
+            if session.is_over():
+                self.tend()
+                return
+            time.sleep(_EXIT_POLL_S)
+
+
+def _is_new(event: AgentEvent, known: Actor | None, *, is_named: bool) -> bool:
+    """Is the event's session new? ``known``: the session that has its id. With ``is_named``, only a start tells."""
+    starts = event.moment is Moment.START and event.source != "compact"
+    if is_named:
+        return starts
+    return not known or known.pid == OVER or (starts and not known.pid)
+
+
+def _is_next_job(event: AgentEvent, known: Actor | None) -> bool:
+    """Is it a prompt to a server's chat? That may get each of its jobs from another call."""
+    return known is not None and known.is_spawned and event.moment is Moment.PROMPT and not event.subagent

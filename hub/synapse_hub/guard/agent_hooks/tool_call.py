@@ -1,0 +1,518 @@
+"""One tool call of an agent, from the hook before it to the hook after it. Edits, commands and other tools are alike.
+
+The object holds all that the hub remembers of the call, and only it writes the call's stored records. Those outlast the
+hub, so a new object can end or abandon a call that an earlier hub has begun.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from synapse_git.agents import agent_tasks, pending_calls, start_points
+from synapse_git.agents.agent_names import session_of
+from synapse_git.agents.consent import Degree, Stake
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import worktree_tips
+from synapse_git.history.storage.worktree_tips import WorktreeTip
+from synapse_git.repo import git
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.agent_hooks import attendance
+from synapse_hub.guard.calls.checks import repointed_virtualenvs, writing_commands
+from synapse_hub.guard.calls.checks.call_checks import AllowedCall, CallChecks
+from synapse_hub.guard.calls.checks.call_consent import CallConsent
+from synapse_hub.guard.calls.checks.commit_hooks import CommitHooks
+from synapse_hub.guard.calls.checks.edit_claims import MAX_CLAIMED_FILES, AnnouncedEdit, EditClaims
+from synapse_hub.guard.calls.checks.given_answers import Edits
+from synapse_hub.guard.calls.checks.shared_files import SharedFile, SharedFiles
+from synapse_hub.guard.calls.checks.shared_stash import SharedStash
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent import mentioned_paths
+from synapse_hub.guard.calls.intent.call_intent import Intent, input_digest, read_intent, without_command
+from synapse_hub.guard.calls.records import transcripts
+from synapse_hub.guard.calls.records.call_credit import CallCredit
+from synapse_hub.guard.calls.records.command_processes import CommandProcesses, Exit
+from synapse_hub.guard.calls.records.history_record import HistoryRecord
+from synapse_hub.guard.calls.records.index_record import IndexRecord
+from synapse_hub.guard.calls.records.running_record import RunningRecords
+from synapse_hub.guard.calls.records.snapshot import Snapshot
+from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
+from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.dialects import DIALECTS
+from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.line_authors import sync_points
+from synapse_hub.guard.notices import (
+    failed_edits,
+    failed_pushes,
+    large_builds,
+    moved_edits,
+    own_resets,
+    pull_reports,
+    wrong_pops,
+)
+from synapse_hub.guard.notices.briefing import Briefing
+from synapse_hub.guard.notices.conflict_notices import ConflictNotices
+from synapse_hub.guard.notices.line_notices import LineNotices
+from synapse_hub.guard.notices.moved_branches import BranchTips, MovedBranches
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
+
+# A call without an id that is announced again within this time runs twice. Later, it is another attempt.
+_TWIN_S = 2.0
+# A command that needs no permission and has shown no process for this long was over before anybody looked.
+_UNSEEN_S = 5.0
+_BRIEF_RECORDING_S = 1.0
+
+
+@dataclass(frozen=True)
+class CallStages:
+    """What a call passes through. All calls share it."""
+
+    guard: Guard
+    commit_hooks: CommitHooks
+    shared_files: SharedFiles
+    line_notices: LineNotices
+    checks: CallChecks
+    edit_claims: EditClaims
+    claim_ends: ClaimEnds
+    moved_branches: MovedBranches
+    briefing: Briefing
+    conflicts: ConflictNotices
+    running: RunningRecords
+    log: GuardLog
+    stash: SharedStash = field(default_factory=SharedStash)
+
+
+class _Opening(NamedTuple):
+    """What the call's record in the history was opened with."""
+
+    run: HookRun
+    places: Sequence[Checkout]
+    intent: Intent
+    synced_at: float
+
+
+class ToolCall:
+    """Checks a tool call before it runs, and records what it wrote.
+
+    Methods may raise `SynapseError` and `OSError`. The call then counts as unchecked.
+    """
+
+    def __init__(self, stages: CallStages, agent: str, call_id: str) -> None:
+        self.agent = agent
+        self.id = call_id
+        self.began = time.time()
+        self._stages = stages
+        self._guard = stages.guard
+        self._record = HistoryRecord(stages.guard.work.histories, agent, call_id, self._was_declined)
+        self._index_record = IndexRecord(stages.guard.work, agent, call_id)
+        self._consent = CallConsent(stages.guard, stages.checks.answers, stages.claim_ends)
+        # What `begin` remembers for `end` and `abandon`.
+        self._intent: Intent | None = None
+        self._edits: dict[str, AnnouncedEdit] = {}
+        self._snapshot: Snapshot | None = None
+        self._branch_tips: list[BranchTips] = []
+        self._worktrees_when_asked: dict[Checkout, list[WorktreeTip]] = {}
+        self._pulls: list[WatchedPull] = []
+        self._transcript = ""
+        self._last_read: tuple[int, transcripts.Cancelled | None] = 0, None
+        self._kept_edits: Edits | None = None
+        self._home: Checkout | None = None
+        self._openings: list[_Opening] = []
+        # How many calls with the same input run beside this one. Without ids they share this object.
+        self._twins = 0
+        # For calls whose end no hook reports. ``is_overtaken``: its agent has begun another call since.
+        self.processes: CommandProcesses | None = None
+        self.opened_at = 0.0
+        self.is_overtaken = False
+        self.has_ended = False
+        # The housekeeping may end the call just as its hook does.
+        self._ending = threading.RLock()
+
+    def begin(self, run: HookRun) -> str:
+        """Check the call and open it. Returns what the agent program must ask the person first, mostly ''.
+
+        Raises:
+            Denied: the call must not run.
+        """
+        stages, event = self._stages, run.event
+        is_twin = self._is_twin(event)
+        self._intent = intent = read_intent(event)
+        self._home = run.home
+        announced = self._as_running(run)
+        approval = ApprovalBeforeCall(
+            self._guard.sessions.env,
+            announced,
+            unattended=run.unattended,
+            is_single=len(intent.commands) <= 1,
+            max_prompt=DIALECTS[event.harness].max_reason,
+        )
+        places = _places(run, intent)
+        self._enter(run, intent)
+        repointed_virtualenvs.check_removal(self._guard.sessions.notices, run, intent.steps)
+        stages.stash.enter(self, run, intent)
+        shared = stages.shared_files.among(places, intent.named)
+        likely = stages.shared_files.among(places, writing_commands.likely_files(intent.commands))
+        with stages.shared_files.turn(self.agent, shared, likely):
+            try:
+                self._wake_mentioned(event, places, intent)
+                synced_at = self._sync(places, intent)
+            except CheckoutError:
+                self._begin_unsynced(run, places, intent, approval)
+                raise
+            with suppress(CheckoutError):  # it only serves advice, and the checks must still run
+                failed_edits.check_patch(self._guard, run, intent)
+            allowed = self._admit(run, intent, approval, shared, synced_at)
+            running = self._consent.begin(approval, intent, allowed, places)
+            self._pulls = allowed.pulls
+            self._kept_edits = allowed.kept_edits if approval.prompt else None
+            if intent.may_write and not self.has_ended:  # after a timeout, the call may be over by now
+                self._open_allowed(run, places, intent, allowed, synced_at)
+        if not self.has_ended:
+            self._index_record.open(run, intent)
+        self._forget_branch_tips()
+        self._branch_tips = stages.moved_branches.before([*places, *allowed.places], intent, running)
+        if running.may_drop_commits:
+            self._remember_worktrees([*places, *allowed.places])
+        if event.command and intent.may_write:
+            running = _with_start_point(running, [*allowed.places, *places], intent)
+        if event.command or event.tool or running.stakes:
+            stages.running.open(running)
+        self._transcript = transcripts.of(event) if event.prompts and event.call else ""
+        self._twins += is_twin
+        self.opened_at = time.time()
+        if event.command and not self.processes:
+            self.processes = CommandProcesses(announced, intent.commands, self._guard.sessions.pid_of(self.agent))
+        return approval.prompt
+
+    def end(self, run: HookRun) -> None:
+        """The tool has run: record what it wrote, settle its claims, and leave notices for those concerned."""
+        with self._ending:
+            if not self.has_ended:
+                self.has_ended = True
+                self._index_record.close()
+                self._settle(run)
+
+    def take_twin(self) -> bool:
+        """One of the calls with this input ends. Does another still run?"""
+        self._twins -= 1
+        return self._twins >= 0
+
+    def end_and_reopen(self, run: HookRun) -> None:
+        """As `end`, but more may follow. Unless that is confirmed, what changes from now on is not the call's."""
+        with self._ending:
+            if self.has_ended:
+                return
+            if self.processes:
+                self.processes.start_over()
+            synced_at = time.time()
+            self._settle(run, goes_on=True)
+            openings, self._openings = self._openings, []
+            for opening in openings:
+                self._open(*opening._replace(synced_at=synced_at))
+
+    def is_being_recorded(self) -> bool:
+        """Is another thread busy with the end of this call? Waits a moment for it, which is enough for most calls."""
+        if not self._ending.acquire(timeout=_BRIEF_RECORDING_S):
+            return True
+        self._ending.release()
+        return False
+
+    @git.deadline(None)
+    def abandon(self, *, user_hooks_ran: bool = False, interrupted: bool = False) -> None:
+        """No hook will report the end. A call that is known to have run ends now, and what still runs is a job.
+
+        For any other, see `HistoryRecord.abandon` and `RunningRecords.abandon`.
+        """
+        with self._ending:
+            if self.has_ended:
+                return
+            if self._openings and self._ran_since() is not None:
+                self.end(self._unreported_end(interrupted=interrupted))
+                return
+            self.has_ended = True
+            self._index_record.close()
+            self._forget_branch_tips()
+            self._record.abandon(user_hooks_ran=user_hooks_ran)
+            if asked := self._stages.running.abandon(self.agent, self.id, declined=self.cancelled() is not None):
+                if asked.was_prompted:
+                    self._stages.log.declined(self.agent, self._home, asked.stakes[0].question)
+                elif self.is_overtaken and self._consent.has_moved_no_ref():
+                    self._stages.running.keep_for_retry(asked)  # no hook reports what Codex's sandbox has stopped
+            with suppress(CheckoutError):  # then the claim stays until the turn ends
+                self._stages.edit_claims.give_back(self.agent, self._edits)
+
+    def notice_exit(self) -> None:
+        """Periodic: once the processes of a command are gone it has ended, even if no hook says so."""
+        with self._ending:
+            if self.has_ended or not self.processes or not self._openings:
+                return
+            if self.processes.was_seen:
+                self._stages.running.note_start(self.agent, self.id)
+            match self.processes.poll():
+                case Exit.FINAL:
+                    self.end(self._unreported_end())
+                case Exit.PARTIAL:
+                    self.end_and_reopen(self._unreported_end())
+                case Exit.NONE if self.is_overtaken and self._runs_unseen() and time.time() > self.began + _UNSEEN_S:
+                    self.end(self._unreported_end())
+
+    def mark_running(self, since: float) -> None:
+        """Note that the call has run since that Unix time, and no longer waits for permission."""
+        self._record.mark_running(since)
+        self._stages.running.note_start(self.agent, self.id)
+
+    def cancelled(self) -> transcripts.Cancelled | None:
+        """What the agent's transcript says. Claude Code runs no hook when the person declines or stops a call."""
+        size = transcripts.size(self._transcript)
+        if size != self._last_read[0]:
+            self._last_read = size, transcripts.cancelled(self._transcript, self.id)
+        return self._last_read[1]
+
+    # ---- where no hook reports the end ----
+
+    def _was_declined(self) -> bool:
+        return self.cancelled() is not None and self._ran_since() is None
+
+    def _ran_since(self) -> float | None:
+        """None unless the call is known to have run."""
+        if self.processes and self.processes.ran_since is not None:
+            return self.processes.ran_since
+        if cancelled := self.cancelled():
+            return cancelled.ran_since
+        return self.began if self._runs_unseen() else None
+
+    def _runs_unseen(self) -> bool:
+        """Nothing has kept it from starting, and no process of it was seen."""
+        return self._openings[-1].run.event.unasked and not (self.processes and self.processes.was_seen)
+
+    def _unreported_end(self, *, interrupted: bool = False) -> HookRun:
+        """What the hook after the tool would have said."""
+        run, ran_s = self._openings[-1].run, time.time() - (self._ran_since() or self.began)
+        goes_on = bool(self.processes and self.processes.alive())
+        return run._replace(event=run.event._replace(ran_s=ran_s, background=goes_on, interrupted=interrupted))
+
+    # ---- before the tool ----
+
+    def _is_twin(self, event: AgentEvent) -> bool:
+        """Has a call with the same input and no id just begun?"""
+        return not event.call and self._intent is not None and time.time() - (self.opened_at or self.began) < _TWIN_S
+
+    def _enter(self, run: HookRun, intent: Intent) -> None:
+        """A command works in the agent's home. After a lone ``cd`` the agent may work there too."""
+        if run.home and run.event.command:
+            self._guard.presence.enter(self.agent, run.home)
+        if [command.program for command in intent.commands] == ["cd"] and not intent.edits:
+            self._enter_directory(run, intent.commands[0].directory)
+
+    def _wake_mentioned(self, event: AgentEvent, places: Sequence[Checkout], intent: Intent) -> None:
+        """Wake the dormant worktrees that a command names, so that its sync point copies what has changed there."""
+        if intent.is_edit or not intent.may_write:
+            return
+        for history in sync_points.by_repository(self._guard.work.histories, places):
+            if history.dormant_git_dirs():
+                mentioned = mentioned_paths.find(event, intent)
+                history.dormancy.wake(mentioned.paths, folders=mentioned.operands)
+
+    def _sync(self, places: Sequence[Checkout], intent: Intent) -> float:
+        """The sync point before the call. Returns when it began. Raises: Denied."""
+        work, began = self._guard.work, time.time()
+        if not intent.may_write:
+            return began
+        if intent.is_edit:
+            sync_points.sync_files(work.histories, places, intent.named)
+        else:
+            sync_points.sync_repositories(
+                work.histories, places, intent.named, discards=intent.discards, commits=intent.commits
+            )
+        writes_tracked = bool(intent.named) or intent.writes == "anything"
+        if writes_tracked and self._stages.commit_hooks.wait_until_work_is_back(map(work.checkout, places)):
+            return self._sync(places, intent)
+        return began
+
+    def _begin_unsynced(
+        self, run: HookRun, places: Sequence[Checkout], intent: Intent, approval: ApprovalBeforeCall
+    ) -> None:
+        """The history is broken, or still busy with a large change. The call may pass as unchecked."""
+        with suppress(CheckoutError), git.deadline(None):
+            self._open(run, places, intent, synced_at=0.0)
+        try:  # claims protect files without a history too
+            self._admit(run, intent, approval, shared=(), synced_at=0.0)
+        except Denied:
+            with suppress(CheckoutError):
+                self._record.abandon(user_hooks_ran=False)
+            raise
+
+    def _admit(
+        self, run: HookRun, intent: Intent, approval: ApprovalBeforeCall, shared: Sequence[SharedFile], synced_at: float
+    ) -> AllowedCall:
+        """Check the call, and claim the files of an edit. What a command writes is known only afterwards.
+
+        Raises:
+            Denied: the call must not run, or not before the person has said yes.
+        """
+        stages = self._stages
+        allowed = stages.checks.check(run, intent, approval, shared, synced_at)
+        self._consent.ask(approval)
+        allowed.note_staging()
+        if intent.is_edit:
+            self._edits = stages.edit_claims.announce(run, intent.edits) | self._edits
+            stages.edit_claims.take(self.agent, allowed.to_claim, shared)
+        return allowed
+
+    def _open_allowed(
+        self, run: HookRun, places: Sequence[Checkout], intent: Intent, allowed: AllowedCall, synced_at: float
+    ) -> None:
+        """Open the call's record with what the checks have found. Further checkouts get their sync point first."""
+        if more := [here for here in allowed.places if here not in places]:
+            self._sync(more, intent)
+        with_stashes = replace(intent, stashes=allowed.stashes, unstashed=allowed.unstashed)
+        self._open(run, [*places, *more], with_stashes, synced_at)
+
+    def _open(self, run: HookRun, places: Sequence[Checkout], intent: Intent, synced_at: float) -> None:
+        self._openings.append(_Opening(run, places, intent, synced_at))
+        self._record.open(places, intent, run.event, synced_at, self._guard.sessions.places_of(self.agent))
+        if places and not intent.is_edit:
+            self._snapshot = Snapshot.take(places, background=intent.background)
+
+    def _remember_worktrees(self, places: Sequence[Checkout]) -> None:
+        """`recover` does not list those that go during a call to which the person has said yes."""
+        with suppress(CheckoutError):  # the question must be asked without a history too
+            for here in places:
+                self._worktrees_when_asked[here] = worktree_tips.present(self._guard.work.histories.of(here).store)
+
+    def _forget_branch_tips(self) -> None:
+        for tips in self._branch_tips:
+            self._stages.moved_branches.abandon(tips)
+
+    def _as_running(self, run: HookRun) -> RunningCall:
+        event = run.event
+        call = RunningCall(
+            self.agent, self.id, event.session, event.directory, _shown(event), time.time(), event.prompts
+        )
+        return call._replace(
+            attended=run.attended,
+            takes_word=run.takes_word,
+            digest=input_digest(event),
+            timeout_s=event.timeout_s,
+            agent_pid=self._guard.sessions.pid_of(self.agent),
+            can_confirm=attendance.can_confirm(self._guard.sessions, run),
+        )
+
+    # ---- after the tool ----
+
+    @git.deadline(None)
+    def _settle(self, run: HookRun, *, goes_on: bool = False) -> None:
+        """The hook's deadline limits only its answer. What is not recorded here would count as the person's."""
+        stages, event = self._stages, run.event
+        intent = self._intent if self._intent and event.command else without_command(event)
+        edited = run.checkouts.locate(intent.edits)
+        jobs = self._snapshot.new_jobs(self._guard.sessions.pid_of(self.agent)) if self._snapshot else []
+        if event.background and self.processes:
+            jobs += self.processes.alive()
+        try:
+            named = self._record.finish(run.home_and(edited), intent, event, jobs)[:MAX_CLAIMED_FILES]
+        finally:
+            stakes = () if goes_on else self._end_running(run, has_jobs=bool(jobs))
+        if event.failed:
+            stages.edit_claims.give_back(self.agent, self._edits)
+        else:
+            for here, paths in edited:
+                self._guard.presence.wrote(self.agent, here, paths)
+        if self._snapshot:
+            credit = CallCredit(self._guard, stages.running, run, self.id, intent, self._snapshot)
+            credit.record(stages.stash.left_to_others(self))
+        if not intent.is_edit and intent.may_write:
+            self._guard.sessions.memory.add_command(self.agent, self.began, time.time())
+        stages.edit_claims.take_written(run, named, announced=intent.is_edit)
+        agreed = [stake.holder for stake in stakes if stake.degree >= Degree.EDIT]
+        for here in run.home_and(edited):
+            stages.line_notices.after_call(self.agent, here, self.began, agreed)
+        if own_resets.may_reset(intent):
+            self._tell_of_own_resets()
+        moved_edits.tell_of_stashed(self._guard, self.agent, intent, self.began)
+        wrong_pops.report(self._guard, self.agent, intent, self.began)
+        for pull in self._pulls:
+            pull_reports.report(self._guard, run, pull)
+        large_builds.advise(self._guard, run)
+        stages.briefing.after_call(run, intent.edits, named)
+        stages.conflicts.note_writes(self.agent, [here for here, _ in run.checkouts.locate(named)])
+        if intent.commits_or_pushes:
+            stages.conflicts.tell_again(self.agent)
+            failed_pushes.explain(self._guard, run, intent)
+        if intent.discards and run.home:
+            stages.claim_ends.clean_up(self.agent, run.home)
+        may_still_run = goes_on or event.background or bool(jobs)
+        self._consent.tell_holders(self.agent, stakes, has_failed=event.failed, goes_on=may_still_run)
+        for tips in self._branch_tips:
+            stages.moved_branches.after(run.author, tips)
+        self._forget_approved_worktrees()
+        self._explain_miss(run, intent, may_still_run=may_still_run)
+
+    def _explain_miss(self, run: HookRun, intent: Intent, *, may_still_run: bool) -> None:
+        if run.event.command and intent.may_write and not may_still_run:
+            with suppress(CheckoutError):  # it only serves advice
+                failed_edits.explain_command(self._guard, run, intent, self.began)
+
+    def _forget_approved_worktrees(self) -> None:
+        for here, worktrees in self._worktrees_when_asked.items():
+            if worktrees and os.path.isdir(here.common_dir):
+                worktree_tips.forget_removed(self._guard.work.histories.of(here).store, worktrees)
+
+    def _tell_of_own_resets(self) -> None:
+        task = agent_tasks.of(self._guard.sessions.env, session_of(self.agent))
+        if task is None:
+            return
+        for history in self._guard.work.histories.running():
+            for text in own_resets.notices(history.store, self.agent, task.turn_start, self.began, time.time()):
+                self._guard.sessions.notices.add(self.agent, text)
+
+    def _end_running(self, run: HookRun, *, has_jobs: bool) -> Sequence[Stake]:
+        """Close the call's running record. Returns what it had a yes for."""
+        event = run.event
+        if not event.failed and (event.edits or "commit" in event.command.split()):
+            pending_calls.move_on(self._guard.sessions.env, self.agent, _shown(event))
+        if approved := self._stages.running.end(self.agent, self.id, background=event.background, has_jobs=has_jobs):
+            for question in dict.fromkeys(stake.question for stake in approved.stakes):
+                self._stages.log.approval(self.agent, run.home, question, time.time() - approved.began)
+            self._consent.end(approved)
+            # The hooks of agents without a dialog do not tell whether a command has failed.
+            may_have_failed = event.failed or (bool(event.command) and not approved.prompts)
+            if may_have_failed and self._consent.has_moved_no_ref():
+                self._stages.running.keep_for_retry(approved)
+            if self._kept_edits:
+                self._stages.checks.answers.extend_to_turn(self.agent, self._kept_edits)
+        return approved.stakes if approved else ()
+
+    def _enter_directory(self, run: HookRun, directory: str) -> None:
+        if there := run.checkouts.around(directory):
+            self._guard.presence.enter(self.agent, there)
+
+
+def _places(run: HookRun, intent: Intent) -> list[Checkout]:
+    """The checkouts that the call may touch, as far as that is known before the checks."""
+    named = run.checkouts.locate(intent.named)
+    if intent.is_edit:
+        return [here for here, _ in named]
+    return run.home_and([*named, *run.in_other_repositories(intent.program_directories)])
+
+
+def _with_start_point(running: RunningCall, places: Sequence[Checkout], intent: Intent) -> RunningCall:
+    """Add the state that the command starts from, in the first of ``places``."""
+    if places:
+        with suppress(CheckoutError):  # it only serves advice, and the question must still be asked
+            return running._replace(start=start_points.of(places[0], [step.name for step in intent.steps]))
+    return running
+
+
+def _shown(event: AgentEvent) -> str:
+    """The call as the person sees it in a question. A yes is for exactly this text."""
+    return event.command or " ".join([event.tool or "edit", *event.edited_paths])

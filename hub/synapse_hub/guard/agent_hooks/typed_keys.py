@@ -1,0 +1,166 @@
+"""Decide whether a prompt such as ``undo`` is ours or the model's, and teach the word. No file is changed here."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import closing, suppress
+
+from synapse_git.agents import agent_names, agent_tasks
+from synapse_git.agents.prompt_keys import KeyOrder, PromptBlock
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.turns import review
+from synapse_git.changes.undo_key import next_turn, standing_undos
+from synapse_git.changes.undo_key.turn_states import State, TurnStates
+from synapse_git.changes.work.checkout_work import Work
+from synapse_git.history.storage import turns, unrecorded_calls
+from synapse_git.history.storage.store import Store
+from synapse_git.repo import settings
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.agent_hooks import attendance
+from synapse_hub.guard.agent_hooks.session_events import SessionEvents
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.dialects.agent_event import Dialect, Moment
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.transport import receipts
+
+_LESSON = "synapse-git: To take back this turn's edits, type just: undo"
+_TAUGHT = "undo key"
+_NOT_FOR_MODEL = "synapse-git: The prompts above that a hook stopped were commands for it. Do not act on them."
+_RECORDING_WAIT_S = 3.0
+_POLL_S = 0.05
+# A queued prompt mostly arrives within 0.4 s of the turn's end. A person who has seen that end needs longer.
+_QUEUE_DELAY_S = 1.0
+_MAX_SESSIONS = 1000
+
+
+class TypedKeys:
+    """The hub's part of `prompt_keys`."""
+
+    def __init__(self, guard: Guard, sessions: SessionEvents) -> None:
+        self._guard = guard
+        self._sessions = sessions
+        self._env = guard.sessions.env
+        self._idle_since: dict[str, float] = {}
+
+    def answer(self, run: HookRun, dialect: Dialect) -> str:
+        """The answer to the hook of a prompt that is ours; '' if the model gets it. Raises: CheckoutError."""
+        arguments, block = run.event.typed_command, dialect.prompt_block
+        if not (arguments and block and run.home) or not settings.KEYS.is_on(run.home.settings):
+            return ""
+        if self._is_working(run.agent):
+            return ""
+        if self._seems_queued(run, dialect):
+            self._idle_since[run.agent] = time.monotonic()  # the queue may hold another
+            return self._put_off(run, dialect, block, "it seems to have been typed before the turn ended")
+        if not _await_recording(self._store(run.home)):
+            return self._put_off(run, dialect, block, "the latest changes are still being recorded")
+        if self._is_for_model(arguments, run.agent, run.home):
+            return ""
+        self._tell_model(run, dialect)
+        return KeyOrder(arguments, run.agent, run.event.directory, block).encode()
+
+    def note_call(self, run: HookRun) -> None:
+        """Record that the turn runs a command, whose other effects no undo reverses."""
+        if run.home and (run.event.command or run.event.tool):
+            with suppress(CheckoutError):  # the call has passed its check
+                turns.note_command(self._store(run.home), run.agent)
+
+    def follow_turn_end(self, run: HookRun, dialect: Dialect) -> str:
+        """Note when a turn ends. Returns the line that teaches the word, after a session's first edits; else ''."""
+        if run.event.moment is not Moment.TURN_END or run.event.subagent or not dialect.prompt_block:
+            return ""
+        lesson = self._lesson(run)
+        self._idle_since[run.agent] = time.monotonic()
+        trim(self._idle_since, _MAX_SESSIONS)
+        return lesson
+
+    def _lesson(self, run: HookRun) -> str:
+        notices = self._guard.sessions.notices
+        if not run.home or not settings.KEYS.is_on(run.home.settings) or notices.has_told(run.agent, _TAUGHT):
+            return ""
+        if run.event.error:  # the answer to that hook is not shown
+            return ""
+        with suppress(CheckoutError):
+            if attendance.is_attended(self._guard.sessions, run) and _has_edited(self._store(run.home), run.agent):
+                receipts.current().on_delivery(lambda: notices.remember(run.agent, [_TAUGHT]))
+                return _LESSON
+        return ""
+
+    def _put_off(self, run: HookRun, dialect: Dialect, block: PromptBlock, why: str) -> str:
+        self._tell_model(run, dialect)
+        return block.not_run(run.event.prompt, why)
+
+    def _tell_model(self, run: HookRun, dialect: Dialect) -> None:
+        if dialect.keeps_blocked_prompts:
+            self._guard.sessions.notices.add(run.agent, _NOT_FOR_MODEL)
+
+    def _is_working(self, agent: str) -> bool:
+        task = agent_tasks.of(self._env, agent)
+        if task and task.working:
+            self._sessions.tend()  # the word often follows Esc, which only the transcript reports
+            task = agent_tasks.of(self._env, agent)
+        return task is not None and task.working
+
+    def _seems_queued(self, run: HookRun, dialect: Dialect) -> bool:
+        """Only the timing tells. A script may well send the word at once."""
+        if not dialect.hides_queue or run.agent not in self._idle_since:
+            return False
+        idle_s = time.monotonic() - self._idle_since[run.agent]
+        return idle_s < _QUEUE_DELAY_S and attendance.is_attended(self._guard.sessions, run)
+
+    def _is_for_model(self, arguments: Sequence[str], agent: str, home: Checkout) -> bool:
+        """May a bare word mean something that only the model can do, such as closing a ticket or trying again?"""
+        match arguments:
+            case ["undo"]:
+                return self._skips_a_turn(agent, home)
+            case ["redo"]:
+                return not _has_undo_since_last_prompt(self._store(home), agent)
+        return False
+
+    def _skips_a_turn(self, agent: str, home: Checkout) -> bool:
+        """Is there a turn without edits after the one that bare `undo` would take?"""
+        watched = self._guard.work.checkout(home)
+        with watched.locked():
+            work = Work.of(watched.recorder)
+            recorded = turns.of(work.store, agent)
+            with closing(TurnStates(work)) as states:
+                step = next_turn.among(work.store, states, recorded, "", self._env)
+                for turn in reversed(recorded):
+                    if step and turn.number == step.turn.number:
+                        break
+                    if states.of(turn) is State.NO_CHANGES:
+                        return True
+        return False
+
+    def _store(self, home: Checkout) -> Store:
+        return self._guard.work.histories.of(home).store
+
+
+def _await_recording(store: Store) -> bool:
+    """Wait briefly until all ended calls are recorded. Before that, a large turn looks like one without edits."""
+    deadline = time.monotonic() + _RECORDING_WAIT_S
+    while unrecorded_calls.pending_since(store):
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(_POLL_S)
+    return True
+
+
+def _has_undo_since_last_prompt(store: Store, agent: str) -> bool:
+    last = turns.newest(store, agent)
+    if last is None:
+        return False
+    for undo in standing_undos.find(store):
+        if agent_names.related(agent, undo.writer):
+            return undo.at >= last.start
+    return False
+
+
+def _has_edited(store: Store, agent: str) -> bool:
+    last = turns.newest(store, agent)
+    if last is None:
+        return False
+    entries = review.entries_of(store, agent, last.start, last.end)
+    return any(not stored.entry.ignored for stored in entries)

@@ -1,0 +1,156 @@
+"""The prompt ``allow``, for agents without a dialog. A turn's end shows what waits, and the next prompt answers."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from synapse_git.agents import agent_tasks, pending_calls
+from synapse_git.agents.agent_names import session_of
+from synapse_git.agents.consent import Degree
+from synapse_git.agents.pending_calls import PendingCall
+from synapse_git.base import texts
+from synapse_git.base.bounded import trim
+from synapse_git.repo import settings
+from synapse_hub.guard.agent_hooks import attendance
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.dialects.agent_event import Dialect, Moment
+from synapse_hub.guard.dialects.origins import Origin
+from synapse_hub.guard.sessions.registry import Sessions
+
+_WORD = re.compile(r"((yes|ok)[, ]+)?`?(synapse-git )?allow`?( it)?[.!]?", re.IGNORECASE | re.ASCII)
+# An answer that asks for the word, unlike "the form now does not allow empty names".
+_ASKS_FOR_WORD = re.compile(
+    r"""[`"'*“‘„«]allow[`"'*”’“»]|"""
+    r"\b(type|reply|respond|say|answer|enter|send|write|confirm|word|please|synapse-git)\W+(\w+\W+){0,2}allow\b",
+    re.IGNORECASE,
+)
+_NO_YES = (
+    "synapse-git: This prompt allows nothing. If the user means yes, repeat the refused call, "
+    "end your turn, and ask them to type just `allow`."
+)
+# A session gets this key once a hook has reported a prompt that a person has typed.
+_HAS_TYPIST = "typed a prompt"
+# A prompt that comes sooner was typed before the question was shown.
+_READING_S = 3.0
+_MAX_SHOWN = 3
+# So many calls of this size fit into one notice.
+_MAX_REPEATED_BYTES = 1500
+_MAX_SESSIONS = 1000
+
+
+class _ShownCalls(NamedTuple):
+    at: float
+    calls: Sequence[PendingCall]
+
+
+class TypedYes:
+    """What was shown is kept in memory, so after a restart of the hub the person is asked again."""
+
+    def __init__(self, sessions: Sessions) -> None:
+        self._sessions = sessions
+        self._env = sessions.env
+        self._shown: dict[str, _ShownCalls] = {}
+
+    def is_awaited(self, agent: str) -> bool:
+        """Has the person been shown a question of ``agent``, and typed no prompt since?"""
+        return agent in self._shown
+
+    def follow(self, run: HookRun, dialect: Dialect) -> tuple[HookRun, list[str]]:
+        """Return the run and the lines for the person. A yes is taken out of the run, so that it begins no turn."""
+        event = run.event
+        if event.moment is Moment.BEFORE:
+            if not event.subagent:  # the hook of the prompt may have been missed
+                self._shown.pop(run.agent, None)
+            return run._replace(takes_word=self._takes_word(run, dialect)), []
+        if event.subagent or event.moment not in (Moment.PROMPT, Moment.TURN_END, Moment.INTERRUPT):
+            return run, []
+        shown = self._shown.pop(run.agent, None)
+        lines = self._show(run, dialect) if event.moment is Moment.TURN_END else []
+        pending_calls.end_turn(self._env, run.agent)
+        if event.moment is Moment.PROMPT and event.prompt and dialect.takes_typed_yes:
+            return self._answer(run, dialect, shown)
+        return run, lines
+
+    def _show(self, run: HookRun, dialect: Dialect) -> list[str]:
+        if run.event.error or not self._takes_word(run, dialect):
+            return []
+        calls = _without_given_up(self._questions_of_turn(run.agent))
+        if not _ASKS_FOR_WORD.search(run.event.answer):  # it has found another way, or the call was an accident
+            calls = [call for call in calls if not call.moved_on and not call.is_offer]
+        calls = [call._replace(is_offer=False) for call in calls[-_MAX_SHOWN:]]
+        if not calls:
+            return []
+        lines = ["synapse-git: To say yes to this, type just: allow"]
+        for call in calls:
+            pending_calls.put(self._env, call)  # a held question now waits in `status` and `allow` too
+            lines += call.for_person()
+        self._shown[run.agent] = _ShownCalls(time.time(), calls)
+        trim(self._shown, _MAX_SESSIONS)
+        return lines
+
+    def _answer(self, run: HookRun, dialect: Dialect, shown: _ShownCalls | None) -> tuple[HookRun, list[str]]:
+        event, notices = run.event, self._sessions.notices
+        if not notices.has_told(run.agent, _HAS_TYPIST) and self._is_typed(run):
+            notices.remember(run.agent, [_HAS_TYPIST])
+        is_word = bool(_WORD.fullmatch(event.prompt.strip()))
+        if is_word and shown and time.time() - shown.at > _READING_S and self._is_typed(run):
+            self._allow(run.agent, shown.calls)
+            return run._replace(event=event._replace(prompt="")), ["synapse-git: Allowed, for this request."]
+        may_mean_yes = is_word or (shown is not None and event.is_request)
+        if not may_mean_yes or not self._questions_of_turn(run.agent) or not self._takes_word(run, dialect):
+            return run, []
+        notices.add(run.agent, _NO_YES)
+        if is_word:
+            return run, ["synapse-git: Nothing was allowed. Type the word once you have read the question."]
+        return run, []
+
+    def _allow(self, agent: str, calls: Sequence[PendingCall]) -> None:
+        lines = ["synapse-git: The user has allowed this. Repeat exactly the same call:"]
+        for call in calls:
+            pending_calls.put(self._env, call._replace(allowed=True, for_turn=True))
+            lines.append(_call_to_repeat(call.command))
+        self._sessions.notices.add(agent, "\n".join(lines))
+
+    def _questions_of_turn(self, session: str) -> list[PendingCall]:
+        """The calls that have been refused for lack of a yes since the person's last request."""
+        task = agent_tasks.of(self._env, session)
+        request_start = task.request_start if task else 0.0
+        calls = [call for call in pending_calls.stored(self._env) if session_of(call.agent) == session]
+        return [call for call in calls if call.stakes and not call.allowed and call.at > request_start]
+
+    def _takes_word(self, run: HookRun, dialect: Dialect) -> bool:
+        """Would the word work in this session? Codex runs no prompt hook until its user has trusted it."""
+        if not dialect.takes_typed_yes or not run.home or not settings.KEYS.is_on(run.home.settings):
+            return False
+        return self._sessions.notices.has_told(session_of(run.agent), _HAS_TYPIST) and attendance.is_attended(
+            self._sessions, run
+        )
+
+    def _is_typed(self, run: HookRun) -> bool:
+        if not attendance.is_attended(self._sessions, run) or self._sessions.actors.starters(run.agent):
+            return False
+        return run.event.trigger.origin is Origin.PERSON
+
+
+def _call_to_repeat(command: str) -> str:
+    """Show a call exactly, or else only refer to it: an approval does not cover a shortened or reformatted copy."""
+    is_printable = command.replace("\n", "").replace("\t", "").isprintable()
+    if is_printable and len(command.encode()) <= _MAX_REPEATED_BYTES:
+        return command if "\n" in command else f"  {command}"
+    return f"  (Copy it whole from your refused call, which begins: {texts.said(command, most=60)})"
+
+
+def _without_given_up(calls: Sequence[PendingCall]) -> list[PendingCall]:
+    """Leave out each call that was refused once, and then followed by a milder one. ``calls``: oldest first."""
+    kept: list[PendingCall] = []
+    for call in calls:
+        kept = [earlier for earlier in kept if not earlier.is_offer or _degree(earlier) <= _degree(call)]
+        kept.append(call)
+    return kept
+
+
+def _degree(call: PendingCall) -> Degree:
+    return max(stake.degree for stake in call.stakes)

@@ -1,0 +1,147 @@
+"""What an agent is told without asking: what others have claimed, worktrees, and gaps in the protection."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+
+from synapse_git.agents import background_waits
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage import upkeep
+from synapse_git.isolation.prepare import missing, ports, servers
+from synapse_git.repo import guard_settings
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
+from synapse_hub.core.claim import Claim
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.notices import introduction, worktree_notices
+from synapse_hub.guard.rules.model.scene import Guard
+
+# What a session hears of at its start.
+_MOST_OTHERS, _MOST_PATHS = 3, 3
+
+
+class Briefing:
+    """Tells an agent about its checkout.
+
+    Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`.
+    """
+
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+        self._services = guard.services
+        self._notices = guard.sessions.notices
+        self._work = guard.work
+
+    def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
+        """Brief the agent on where a call has worked. ``edits``, ``named``: absolute paths, changed and named."""
+        for here, _ in run.checkouts.locate(edits):
+            if here is not run.home:
+                introduction.give(self._guard, run, here)
+                self.worktrees(run, here)
+        for here, _ in run.checkouts.locate(named):
+            self._uncopied(run.agent, here, named)
+            worktree_notices.note_edit(self._notices, run.agent, here)
+
+    def worktrees(self, run: HookRun, here: Checkout) -> None:
+        """Say once what the worktree lacks, how far it is behind, and how to finish there."""
+        self._environment(run.agent, here.outer)
+        worktree_notices.tell_of_base(self._guard, run, here)
+        worktree_notices.mention_land(self._notices, run.agent, here)
+
+    def problems(self, agent: str, here: Checkout) -> None:
+        """Say once what makes the guard protect less than it should."""
+        problems = [f"a setting is wrong, so its default applies. {one}" for one in guard_settings.read(here).problems]
+        if problem := self._work.checkout(here).recorder.problem:
+            problems.append(f"work that is lost now cannot be recovered: {problem}")
+        for problem in problems:
+            if not self._notices.has_told(agent, problem):
+                self._notices.say(agent, f"synapse-git: {problem}", [problem])
+
+    def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
+        """List what others have claimed in ``home``, except by the edits of agents that were ``introduced``."""
+        claims = []
+        for claim in self._claims_of_others(agent, home):
+            is_known = claim.owner in introduced and claim.kind is ClaimKind.AUTOMATIC
+            if not is_known:
+                claims.append(claim)
+        if not claims:
+            return []
+        self._notices.say(agent, "", [*map(_key, claims)])
+        heading = (
+            f"{introduction.address(self._guard, agent)} Others work in this checkout, and have claimed these files:"
+        )
+        return [heading, *self._listing(agent, home, claims)]
+
+    def new_claims(self, agent: str, home: Checkout) -> None:
+        """Say once what others have taken with `claim` since the session began."""
+        claims = []
+        for claim in self._claims_of_others(agent, home):
+            is_typed = claim.kind not in (ClaimKind.AUTOMATIC, ClaimKind.LANDING)
+            if is_typed and not self._notices.has_told(agent, _key(claim)):
+                claims.append(claim)
+        if claims:
+            heading = "synapse-git: For your information, others have claimed files here:"
+            lines = [heading, *self._listing(agent, home, claims)]
+            self._notices.say(agent, "\n".join(lines), [*map(_key, claims)])
+
+    def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
+        """Without the person's, which only ask."""
+        for claim in self._services.claims.in_worktree(home.tree()):
+            if not self._guard.sessions.is_held_for(agent, claim) and not self._guard.claims.persons.is_typed(claim):
+                yield claim
+
+    def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:
+        others = defaultdict[str, list[Claim]](list)
+        for claim in held:
+            others[claim.owner].append(claim)
+        now = self._services.hub.now()
+        spelling = Spelling(home)
+        told = [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
+        if len(others) > _MOST_OTHERS:
+            told.append(f"  and {len(others) - _MOST_OTHERS} more: synapse-git status")
+        if self._guard.sessions.is_woken(agent):
+            told.append(background_waits.TRY_IT)
+        return told
+
+    def _environment(self, agent: str, here: Checkout) -> None:
+        """The hub only looks. It copies and runs nothing, since it is outside the agent's sandbox."""
+        key = f"environment {here.root}"
+        if here.git_dir == here.common_dir or self._notices.has_told(agent, key):
+            return
+        lines = []
+        with suppress(CheckoutError, OSError):  # a broken main checkout is no reason to fail this worktree's hook
+            if lacking := missing.in_worktree(here.root, os.environ):
+                command = f"synapse-git prepare {texts.shell(here.root)}"
+                text = f"synapse-git: This worktree lacks {texts.few(lacking)}. Before you build or test, get that "
+                lines.append(f"{text}from the main checkout, without an install:  {command}")
+            if servers.has_server(here.root):
+                ports.port_of(here.git_dir, "", os.environ)  # a sandbox can read a port, but cannot record a new one
+                text = "synapse-git: Other worktrees may run this project's server too. If you start it, use the "
+                lines.append(f"{text}port of this worktree, which this prints:  synapse-git port")
+        self._notices.say(agent, "\n".join(lines), [key])
+
+    def _uncopied(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
+        recorder = self._work.checkout(here).recorder
+        for path in self._work.files(here, paths):
+            state = recorder.store.file(recorder.id, path)
+            if state and upkeep.is_too_large(path, state) and self._notices.first(agent, f"large {path}"):
+                text = f"{repo_paths.show(path)} is {texts.size(state.copy.size)}, so no copy of it is kept."
+                self._notices.add(agent, f"synapse-git: {text} If it is lost, it cannot be recovered.")
+
+
+def _key(claim: Claim) -> str:
+    return f"claim {claim.owner} {claim.task_id}"
+
+
+def _holding(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:
+    paths = [repo_paths.show(path) for claim in claims for path in spelling.all(claim.paths or ("",))]
+    held = f"{texts.said(claims[0].owner)}: {texts.few(paths, _MOST_PATHS)}"
+    if any(claim.process for claim in claims):
+        return f"{held} (until its command ends)"
+    left = texts.span(max(claim.lease_expires_at for claim in claims) - now)
+    return f"{held} (for {left} more at most)"

@@ -1,0 +1,65 @@
+"""When a push fails, say whose unfinished files the pre-push hook has seen, and how to update a worktree."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from synapse_git.agents import rights
+from synapse_git.agents.rights import Relation
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.changes.work.checkout_work import names_of
+from synapse_git.history.lines.writers import YOU
+from synapse_git.repo import commit_lists, operations, project_hooks, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.git_hooks.push_check import PUSH_HAS_RUN
+from synapse_hub.guard.notices import worktree_notices
+from synapse_hub.guard.rules.model.scene import Guard, Scene
+from synapse_hub.guard.rules.wording import phrases
+
+
+def explain(guard: Guard, run: HookRun, intent: Intent) -> None:
+    """Leave a notice once for each commit that a call has tried to push in vain."""
+    directories = {step.directory for step in intent.steps if step.name == "git push" and step.directory}
+    has_landed = any(step.name == "synapse-git land" for step in intent.steps)
+    has_run = guard.sessions.notices.has_told(run.agent, PUSH_HAS_RUN)
+    guard.sessions.notices.forget_key(run.agent, PUSH_HAS_RUN)
+    for directory in () if intent.background else directories:
+        with suppress(CheckoutError):  # it only serves advice
+            here = run.checkouts.around(directory)
+            if not here:
+                continue
+            has_checks = project_hooks.has_push_checks(here)
+            # A call that has run `land` needs no advice to run it.
+            may_lag = here.git_dir != here.common_dir and not has_landed and not operations.is_applying(here.git_dir)
+            # If the tests before it have failed, no push was rejected. Only our hook can tell.
+            may_lag = may_lag and (has_run or not here.guarded("pre-push"))
+            if not (has_checks or may_lag) or not _is_unpushed(here):
+                continue
+            drafts = _describe_drafts(guard.scene(run.author, here), here) if has_checks else ""
+            update = worktree_notices.after_rejection(guard, run, here) if may_lag else ""
+            text = drafts or update
+            if text and guard.sessions.notices.first(run.agent, f"failed push {refs.head(here.git_dir)}"):
+                guard.sessions.notices.add(run.agent, text)
+
+
+def _is_unpushed(here: Checkout) -> bool:
+    """The call's exit status would not tell, since agents pipe Git's output."""
+    return not commit_lists.is_empty(here.root, "HEAD", "--not", "--remotes")
+
+
+def _describe_drafts(scene: Scene, here: Checkout) -> str:
+    paths_by_writer: dict[str, list[str]] = {}
+    for path in sorted(scene.files_of(here, Relation.PERSONS, *rights.LIVE)):
+        owners = scene.unfinished(here)[path].ownership.owners
+        for name in names_of(owner for owner in owners if not owner.may_be(scene.agent)):
+            paths_by_writer.setdefault("the user" if name == YOU else texts.said(name), []).append(path)
+    if not paths_by_writer:
+        return ""
+    drafts = "; ".join(f"{phrases.paths(paths)} by {name}" for name, paths in paths_by_writer.items())
+    return (
+        f"The pre-push hook also sees uncommitted changes: {drafts}. If it has failed on those, leave them alone, and "
+        "push when they are finished. To check your commits without them:  synapse-git alone --clean -- COMMAND"
+    )

@@ -1,0 +1,176 @@
+"""What agents read of a loss. A notice names only the files in which it still holds."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from typing import assert_never
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.recovery import losses, stale_saves
+from synapse_git.history.recovery.loss_ids import LossId
+from synapse_git.history.recovery.losses import Loss
+from synapse_git.history.recovery.recover import Archive
+from synapse_git.history.recovery.reversal import Reversals
+from synapse_git.history.recovery.stale_saves import Correction
+from synapse_git.history.storage import location
+from synapse_git.history.storage.records import COMMIT_REWRITE
+from synapse_git.history.storage.store import Store
+from synapse_git.repo.git_objects import GitObjects
+from synapse_hub.guard.notices import stash_wording
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.notice_kinds import LinesLost
+from synapse_hub.guard.sessions.notices import Worded
+
+_PUT_BACK = "It was put back at once"
+# The limits of the trial merges. For more files the command names a directory.
+_MAX_TRIED_FILES = 10
+_MAX_TRIED_BYTES = 200_000
+_MAX_NAMED_FILES = 20
+_CORRECTIONS = {
+    Correction.REMOVED: "removed lines of yours",
+    Correction.REPLACED: "replaced lines of yours",
+    Correction.PUT_BACK: "put back lines that you had removed",
+}
+
+
+def rejection(files: str) -> str:
+    return (
+        f"Your uncommitted changes in {files} are gone: the user may have rejected them. "
+        "Keep it that way. Do not redo them unless you are asked to."
+    )
+
+
+def word(guard: Guard, reader: str, notice: LinesLost) -> Worded:
+    """The text of ``notice``, '' if all of the work is back. Raises: CheckoutError."""
+    if not location.exists(notice.history):
+        return Worded("")
+    with _opened(guard, notice.history) as store:
+        if notice.view == "stashed" and notice.writer.agents:
+            return stash_wording.word(guard, reader, store, notice)
+        loss = _as_it_stands(store, notice)
+        if not loss.entries:
+            return Worded("")
+        guard.sessions.notices.cover(reader, "loss", store, loss.root, loss.paths)
+        return Worded(f"synapse-git: {_text(store, notice, loss)}")
+
+
+@contextmanager
+def _opened(guard: Guard, folder: str) -> Iterator[Store]:
+    for history in guard.work.histories.running():
+        if history.store.folder == folder:
+            yield history.store
+            return
+    with closing(Store(folder)) as store:
+        yield store
+
+
+def _as_it_stands(store: Store, notice: LinesLost) -> Loss:
+    entries = list(filter(None, map(store.entry, notice.entries)))
+    loss = Loss(notice.root, notice.writer, notice.owners, entries)
+    if notice.restored:
+        return loss
+    # Stashed work has no victims. It gets some, and a notice of its own, when the stash is dropped.
+    was_lost = notice.view != "stashed"
+    loss = loss._replace(entries=[stored for stored in entries if bool(stored.entry.victims) == was_lost])
+    return losses.still_open(store, loss) if loss.entries else loss
+
+
+def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
+    who = " or ".join(loss.writer.agents) or "The user"
+    match notice.view:
+        case "stashed":
+            return f"{who} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."
+        case "agreed":
+            return f"With the user's yes, {who} has removed changes of yours in {loss.files()}. Keep it that way."
+        case "rejected":
+            return rejection(loss.files())
+        case "corrected":
+            return f"The user has {_corrections(store, loss)}. Keep it that way."
+        case "taken" if not loss.writer.agents:
+            return (
+                f"Your uncommitted work in {loss.files()} is gone, by a save or a discard outside of any agent. "
+                "That may be an accident, so ask the user before you redo it. If they want it back, they find the "
+                "command in `synapse-git status`."
+            )
+        case "taken" if loss.may_be_a_save and not notice.restored:
+            return (
+                f"Your uncommitted work in {loss.files()} went during a call of {who} ({loss.reason}). "
+                f"The user may have removed it, so ask first. {_way_back(store, notice.common_dir, loss)}"
+            )
+        case "taken":
+            how = f" ({loss.reason})" if loss.reason else ""
+            way = _PUT_BACK if notice.restored else _way_back(store, notice.common_dir, loss)
+            return f"{who} has taken away your uncommitted work in {loss.files()}{how}. {way}"
+        case "caused":
+            whose = " and ".join(name or "the user" for name in notice.owners)
+            actor = "Your last turn" if loss.reason == COMMIT_REWRITE else "This call"
+            what = f"{actor} took away uncommitted work of {whose}: {loss.files()}."
+            if notice.restored:
+                return f"{what} {_PUT_BACK}"
+            if loss.may_be_a_save or (loss.writer.is_doubtful and not any(notice.owners)):
+                return (
+                    f"Uncommitted work of {whose} went from {loss.files()} during this call. The user may have "
+                    f"removed it, so ask first, unless the call did. {_way_back(store, notice.common_dir, loss)}"
+                )
+            remedy = "undo that" if loss.kept else "tell the user"
+            return f"{what} Unless you were asked to discard it, {remedy}. {_way_back(store, notice.common_dir, loss)}"
+        case _:
+            assert_never(notice.view)
+
+
+def _corrections(store: Store, loss: Loss) -> str:
+    """Such as ``removed lines of yours in a.py (at line 3, 9)``."""
+    by_action: dict[str, list[str]] = {}
+    for stored in loss.entries[:_MAX_NAMED_FILES]:
+        path = repo_paths.show(stored.path)
+        places = stale_saves.places(store, stored.entry)
+        for correction, numbers in places.items():
+            lines = texts.few([*map(str, numbers)])
+            by_action.setdefault(_CORRECTIONS[correction], []).append(f"{path} (at line {lines})")
+        if not places:
+            by_action.setdefault("changed your work", []).append(path)
+    parts = [f"{action} in {texts.few(named, _MAX_NAMED_FILES)}" for action, named in by_action.items()]
+    if rest := loss.entries[_MAX_NAMED_FILES:]:
+        parts.append(f"changed your work in {texts.count(len(rest), 'more file')}")
+    return ", and ".join(parts)
+
+
+def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
+    """The commands that bring it back. Never with ``--force``, which would also revert what came with the loss."""
+    blocked = _unmergeable(store, common_dir, loss)
+    plain = loss._replace(entries=[stored for stored in loss.entries if stored.path not in blocked])
+    by_hand = loss._replace(entries=[stored for stored in loss.entries if stored.path in blocked])
+    ways = []
+    if plain.entries:
+        ways.append(plain.way_back())
+    if by_hand.entries:
+        ways.append(
+            f"The lost lines cannot be merged into {by_hand.files()}, so copy them by hand. "
+            f"Write the saved version beside it: {by_hand.command()} --beside"
+        )
+    return "\n".join(ways)
+
+
+def _unmergeable(store: Store, common_dir: str, loss: Loss) -> set[str]:
+    """The files for which a plain `recover` would refuse now. In doubt a file is left out."""
+    blocked: set[str] = set()
+    kept = loss.kept
+    if len(kept) > _MAX_TRIED_FILES or not os.path.isdir(common_dir):
+        return blocked
+    tried = {path for path in kept if _is_small_file(f"{loss.root}/{path}") and kept[path].size <= _MAX_TRIED_BYTES}
+    if not tried:
+        return blocked
+    with suppress(CheckoutError), closing(GitObjects(common_dir)) as objects:
+        reversals = Reversals(store, objects)
+        archive, loss_id = Archive(store, common_dir), LossId.of(loss.entries)
+        for version in archive.lost(lambda lost: lost.root == loss.root and lost.path in tried, loss=loss_id):
+            if reversals.of(version) is None:
+                blocked.add(version.path)
+    return blocked
+
+
+def _is_small_file(path: str) -> bool:
+    return os.path.isfile(path) and os.path.getsize(path) <= _MAX_TRIED_BYTES

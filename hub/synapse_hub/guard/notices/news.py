@@ -1,0 +1,185 @@
+"""Collect what an agent reads at its start and after a tool: who else is there, comments, notices and messages."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from functools import partial
+
+from synapse_git.agents import agent_names, key_output
+from synapse_git.agents.actor import ActorKind
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.claims import after_undo, stale_writes
+from synapse_hub.guard.claims.loss_reports import LossReports
+from synapse_hub.guard.claims.publishing import Publisher
+from synapse_hub.guard.dialects.agent_event import Dialect, Moment
+from synapse_hub.guard.line_authors import prompts, sync_points
+from synapse_hub.guard.notices import (
+    commit_order,
+    failed_edits,
+    introduction,
+    moved_edits,
+    neighbour_requests,
+    pull_reports,
+    wording,
+    worktree_notices,
+)
+from synapse_hub.guard.notices.briefing import Briefing
+from synapse_hub.guard.notices.claim_notices import ClaimNotices
+from synapse_hub.guard.notices.conflict_notices import ConflictNotices
+from synapse_hub.guard.notices.neighbours import Neighbours
+from synapse_hub.guard.notices.whereabouts import Whereabouts
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions import mail_delivery, tokens
+from synapse_hub.guard.transport import receipts
+
+_EDIT_WAS_MADE = "Your edit was made."
+_MAX_SESSIONS = 1000
+_SWITCH = re.compile(r"\b(switch|checkout)\b")
+
+
+class News:
+    """Puts together what a hook tells the agent and the person."""
+
+    def __init__(
+        self, guard: Guard, briefing: Briefing, conflicts: ConflictNotices, reports: LossReports, publisher: Publisher
+    ) -> None:
+        self._guard = guard
+        self._briefing = briefing
+        self._conflicts = conflicts
+        self._neighbours = Neighbours(guard)
+        self.whereabouts = Whereabouts(guard)
+        self._reports = reports
+        self._publisher = publisher
+        # Sessions that have started. Some programs pass nothing on to the model before its first tool.
+        self._not_greeted: dict[str, None] = {}
+
+    def before_turn(self, run: HookRun) -> None:
+        """Record and judge what has happened while the agent was idle, before its prompt makes it a working one."""
+        if run.home:
+            histories = self._guard.work.histories
+            with suppress(CheckoutError):  # the next call reports a broken history
+                sync_points.sync_repositories(histories, [run.home])
+                self._reports.report(histories.of(run.home), at_once=True)
+
+    def after_prompt(self, run: HookRun) -> None:
+        """Remember the checkout, once a prompt of the person has begun a turn."""
+        if run.home and run.event.prompt and not run.event.subagent:
+            with suppress(CheckoutError):  # without the record, a switch asks
+                prompts.record(self._guard.work.checkout(run.home).recorder, run.home, run.agent)
+
+    def for_person(self, run: HookRun, dialect: Dialect) -> list[str]:
+        """The lines that this hook shows to the person."""
+        event = run.event
+        lines = self._other_branch(run, dialect)
+        is_due = event.moment in (Moment.AFTER, Moment.TURN_END)
+        if is_due and not (event.subagent or event.interrupted or event.may_drop_answer):
+            lines += self._guard.sessions.notices.for_person(run.agent)
+        is_prompt = event.moment is Moment.PROMPT and not event.subagent
+        if is_prompt and (result := key_output.late_result(run.agent, self._guard.sessions.env)):
+            lines.append(result)
+        return [f"synapse-git: {line}" for line in lines]
+
+    def _other_branch(self, run: HookRun, dialect: Dialect) -> list[str]:
+        """The line about a turn that ends on another branch.
+
+        A program that shows no text of hooks gets it after the switch, so that its agent can pass it on.
+        """
+        event = run.event
+        if dialect.shown:
+            is_due = event.moment is Moment.TURN_END and not event.subagent
+        else:
+            is_due = event.moment is Moment.AFTER and bool(_SWITCH.search(event.command))
+        with suppress(CheckoutError):
+            if is_due and (line := moved_edits.other_branch(self._guard, run)):
+                return [line]
+        return []
+
+    def collect(self, run: HookRun, dialect: Dialect) -> list[str]:
+        """The lines for the agent, each only once. What does not fit waits for the next hook. Raises: SynapseError."""
+        if run.event.moment is Moment.START:
+            if run.home:
+                self._guard.presence.enter(run.agent, run.home)
+            introduction.forget(self._guard, run)
+            worktree_notices.forget(self._guard, run)
+            self._not_greeted[run.agent] = None
+            trim(self._not_greeted, _MAX_SESSIONS)
+            if not dialect.reads_at_start:
+                return []
+        if run.event.moment is Moment.PROMPT and dialect.reads_at_prompt and run.home:
+            try:
+                return self._collect(run)
+            except CheckoutError:  # the next call reports a broken history
+                receipts.current().cancel()
+        return self._collect(run) if run.event.moment in (Moment.START, Moment.AFTER, Moment.BATCH_END) else []
+
+    def _collect(self, run: HookRun) -> list[str]:
+        event, notices = run.event, self._guard.sessions.notices
+        notices.begin_answer(run.agent)
+        lines = introduction.opening(self._guard, run, run.home) if run.home else []
+        if run.agent in self._not_greeted:
+            lines += self._greeting(run)
+        self._look_around(run)
+        if event.failed and event.edits and not event.command:
+            failed_edits.explain_edit(self._guard, run)
+        if run.home and event.moment is not Moment.START:
+            neighbours = self._neighbours.news(run.agent, run.home, after_commit="synapse-git commit" in event.command)
+            if neighbours.has_company:  # "You may edit the same files" does not hold for claimed ones
+                self._briefing.new_claims(run.agent, run.home)
+            lines += neighbours.lines
+            neighbour_requests.tell_of_new(self._guard, run.agent, run.home)
+        room = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
+        # A session that is resumed may have the comments in its prompt, so they wait until that is known.
+        if event.moment is not Moment.START and not event.subagent:
+            lines += self._guard.sessions.comments.fitting(run.agent, room - tokens.count(*lines))
+        lines += notices.fitting(run.agent, room - tokens.count(*lines), partial(wording.word, self._guard, run.agent))
+        lines += self._messages(run, room - tokens.count(*lines))
+        # Otherwise a model takes the notice for a refusal, and repeats the edit.
+        was_edit = event.edits and not (event.command or event.failed)
+        return [_EDIT_WAS_MADE, *lines] if lines and was_edit else lines
+
+    def _greeting(self, run: HookRun) -> list[str]:
+        """What a session hears first, also after its context was cleared or compacted."""
+        self._not_greeted.pop(run.agent, None)
+        self._guard.sessions.notices.forget_bookmarks(run.agent)
+        neighbour_requests.forget(self._guard, run.agent)
+        if not run.home:
+            return []
+        self.whereabouts.resume(run, run.home)
+        neighbours, introduced, _ = self._neighbours.news(run.agent, run.home)
+        return [*self._briefing.others_at_work(run.agent, run.home, introduced), *neighbours]
+
+    def _look_around(self, run: HookRun) -> None:
+        """Add what is due to the agent's notices."""
+        work, home, event = self._guard.work, run.home, run.event
+        for history in work.histories.running():
+            self._reports.report(history, at_once=True)
+        if home:
+            # If a command has changed a claimed file, say so in its own result and not in that of a later call.
+            if event.moment is not Moment.START and not event.edits and (watched := work.checkout(home)).edits:
+                self._publisher.publish(work.histories.of(home), watched)
+            after_undo.poll_reversals(self._guard.sessions, work, run.agent, home)
+            stale_writes.tell(work.histories.of(home).store, self._guard.sessions.notices, run.agent, home.root)
+            self._guard.presence.note_home(run.agent, home)
+            self.whereabouts.check(run, home)
+            pull_reports.tell_of_open_merge(self._guard, run, home)
+            commit_order.tell(self._guard, run.agent, home)
+            self._briefing.worktrees(run, home)
+            self._briefing.problems(run.agent, home)
+        self._conflicts.tell(run)
+
+    def _messages(self, run: HookRun, room: int) -> list[str]:
+        """A session also gets the answers that come too late for its subagents. ``room``: in tokens."""
+        services, sessions, agent = self._guard.services, self._guard.sessions, run.agent
+        is_needless = ClaimNotices(self._guard, run).is_needless
+        boxes = services.hub.state.mail.boxes
+        finished = [name for name in boxes if agent_names.acts_for(agent, name) and not sessions.get(name)]
+        session = sessions.get(agent)
+        runs = [session.run_name] if session and session.run_name and session.kind is ActorKind.WORKER else []
+        lines: list[str] = []
+        for name in (agent, *finished, *runs):
+            left = room - tokens.count(*lines)
+            lines += mail_delivery.fitting(services, sessions.notices, name, left, is_needless, is_own=name == agent)
+        return lines

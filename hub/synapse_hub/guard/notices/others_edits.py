@@ -1,0 +1,134 @@
+"""Read from the history what others have changed in one file, and where its code went if they have deleted it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from functools import cached_property
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
+from synapse_git.changes.plumbing import index
+from synapse_git.changes.turns.file_versions import FileVersions, Version
+from synapse_git.history.lines import line_matching
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.store import Stored
+from synapse_git.repo import refs
+from synapse_hub.guard.notices import excerpts
+
+# How many of the checkout's latest changes are searched for the code of a deleted file.
+_MAX_SEARCHED = 100
+
+
+class OthersEdits:
+    """Some recorded changes of one file. ``changes``: oldest first, not empty. Methods may raise `CheckoutError`."""
+
+    def __init__(self, recorder: Recorder, changes: Sequence[Stored]) -> None:
+        self.path = changes[0].path
+        self.changes = changes
+        self._recorder = recorder
+        self._versions = FileVersions(recorder.store, recorder.tree, HISTORY_MAX_FILE_BYTES)
+        self._state = recorder.store.file(recorder.id, self.path)
+
+    @property
+    def who(self) -> str:
+        """The writers, as the subject of a sentence."""
+        return _writers(self.changes)
+
+    @property
+    def key(self) -> str:
+        """The key under which an agent counts as told of the newest change."""
+        return f"edit {self._recorder.tree.root} {self.changes[-1].id}"
+
+    @property
+    def is_deletion(self) -> bool:
+        return not self.changes[-1].entry.after.mode and not self._present.mode
+
+    @property
+    def is_tracked(self) -> bool:
+        """Does HEAD have the file?"""
+        return bool(self._state.base if self._state else self._present.mode)
+
+    @cached_property
+    def lines(self) -> list[bytes]:
+        """The file as it is now. Empty if it is binary, or too large."""
+        return self._lines_of(self._present)
+
+    def earlier_contents(self) -> list[bytes]:
+        """The file before each of the changes."""
+        return [b"".join(self._before(stored)) for stored in self.changes]
+
+    def changed_lines(self) -> set[bytes]:
+        """The lines that the changes have added or removed."""
+        changed: set[bytes] = set()
+        for stored in self.changes:
+            before = self._before(stored)
+            for hunk in line_matching.hunks(before, self._after(stored)):
+                changed.update(before[hunk.start : hunk.end], hunk.new)
+        return changed
+
+    def blocks(self) -> list[excerpts.ChangedBlock]:
+        """Locate the changes in `lines`."""
+        if not self.lines:
+            return []
+        return excerpts.changed_blocks(self._before(self.changes[0]), self.lines, self.changed_lines())
+
+    def describe_deletion(self, reader: str) -> str:
+        """``ana moved the code of a.py to b.py, c.py (your lines are in b.py)``, or ``ana deleted a.py``."""
+        who = _writers(self.changes[-1:])
+        destinations = self._destinations()
+        if not destinations:
+            return f"{who} deleted {repo_paths.show(self.path)}"
+        text = f"{who} moved the code of {repo_paths.show(self.path)} to {_few(destinations)}"
+        own = [path for path in destinations if self._has_lines_of(reader, path)]
+        return f"{text} (your lines are in {_few(own)})" if own else text
+
+    def _destinations(self) -> list[str]:
+        """Find the files to which the deleter has added mostly lines of the deleted file."""
+        deletion = self.changes[-1]
+        gone = set[bytes]().union(*(_code(self._before(stored)) for stored in self.changes))
+        paths = set()
+        for stored in self._recorder.store.latest_entries(self._recorder.id, _MAX_SEARCHED):
+            entry = stored.entry
+            if stored.path == self.path or entry.ignored or not entry.writer.has_same_actor(deletion.entry.writer):
+                continue
+            added = _code(self._after(stored)) - _code(self._before(stored))
+            if 2 * len(added & gone) > len(added) and os.path.lexists(self._recorder.tree.full(stored.path)):
+                paths.add(stored.path)
+        return sorted(paths)
+
+    def _has_lines_of(self, agent: str, path: str) -> bool:
+        state = self._recorder.store.file(self._recorder.id, path)
+        return state is not None and any(owner.may_be(agent) for owner in state.ownership.owners)
+
+    @cached_property
+    def _present(self) -> Version:
+        if self._state:
+            return Version.of_copy(self.path, self._state.copy)
+        tree = self._recorder.tree
+        return Version.of_git(self.path, index.file_at(tree, refs.head(tree.git_dir), self.path))
+
+    def _before(self, stored: Stored) -> list[bytes]:
+        return self._lines_of(self._versions.change(stored).before)
+
+    def _after(self, stored: Stored) -> list[bytes]:
+        return self._lines_of(self._versions.change(stored).after)
+
+    def _lines_of(self, version: Version) -> list[bytes]:
+        blob = self._versions.load(version)
+        if blob is None or not blob.content or b"\0" in blob.content:
+            return []
+        return line_matching.split(blob.content.replace(b"\r\n", b"\n"))  # Git may store other line ends
+
+
+def _writers(changes: Sequence[Stored]) -> str:
+    names = {" or ".join(stored.entry.writer.agents) or "the user" for stored in changes}
+    return texts.said(" and ".join(sorted(names)))
+
+
+def _code(lines: Sequence[bytes]) -> set[bytes]:
+    return {line.strip() for line in lines if line_matching.is_significant(line)}
+
+
+def _few(paths: Sequence[str]) -> str:
+    return texts.few([*map(repo_paths.show, paths)])

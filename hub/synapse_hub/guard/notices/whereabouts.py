@@ -1,0 +1,247 @@
+"""Tell an agent its checkout and branch whenever they are not what it last heard, or where it started.
+
+Each hook compares them with what the agent knows, which starts no Git. A closed session loses its name, and its notices
+with that. So the edit history also keeps the branch that it knew, under the session's id.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.bounded import trim
+from synapse_git.base.errors import CheckoutError
+from synapse_git.history.storage.store import HistoryError
+from synapse_git.repo import checkout, git, reflogs, uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.calls.intent.call_intent import read_intent
+from synapse_hub.guard.claims import move_notices
+from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.line_authors.git_operation import rebase_key
+from synapse_hub.guard.notices import wording
+from synapse_hub.guard.rules.commands import own_commands, resolve
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.notice_kinds import BranchSwitched
+from synapse_hub.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
+from synapse_hub.shell.parser import TooComplex
+
+_MAX_STORED = 10_000
+_KIND = "session-branch-1"
+_MAY_CHANGE_DIRECTORY = re.compile(r"\b(cd|pushd|popd)\b")
+# Other command lines neither switch, commit nor push, so they are not parsed.
+_MAY_USE_GIT = re.compile(r"\b(git|gh|glab)\b")
+# A refspec such as `HEAD:main` or `+@`. A word that only the shell knows is "?", and often the current branch's name.
+_FROM_HEAD = re.compile(r"\+?(HEAD|@|\?)($|[:~^])")
+_REPEAT = "If that is the right branch, run the call again."
+
+
+class Whereabouts:
+    """Follows where each agent believes that it is. Methods may raise `CheckoutError`."""
+
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+        self._notices = guard.sessions.notices
+        # By session id and checkout: the branch that this hub has last stored.
+        self._stored: dict[tuple[str, str], str] = {}
+
+    def resume(self, run: HookRun, here: Checkout) -> None:
+        """A session starts. If it has been here before, its conversation still has the branch of that time."""
+        if not run.event.session or run.event.subagent:
+            return
+        self._stored.pop((run.event.session, here.root), None)  # storing it again puts off its expiry
+        recorder = self._guard.work.checkout(here).recorder
+        if before := recorder.store.fact(_KIND, f"{recorder.id} {run.event.session}"):
+            self._notices.set_branch(run.agent, here.root, os.fsdecode(before))
+
+    def check(self, run: HookRun, home: Checkout) -> None:
+        """Queue a notice of what has changed, and store the branch that the agent knows after this hook."""
+        self._compare_checkout(run, home.outer)
+        self._compare_branch(run, home)
+        if (waiting := self._waiting_switches(run.agent, home)) and _has_chosen_branch(run, home):
+            self._notices.withdraw(run.agent, waiting)
+        if run.event.session and not run.event.subagent:
+            with suppress(HistoryError):  # a full disk must not hold back the other notices
+                self._store(run.event.session, home, self._notices.branch(run.agent, home.root) or "")
+
+    def before_call(self, run: HookRun) -> None:
+        """Queue a notice of what has changed between two calls.
+
+        Raises:
+            Denied: once, if the call would commit on, rebase or push another branch than the agent knows.
+        """
+        with suppress(CheckoutError, TooComplex):  # the call's other checks must still run
+            if run.home:
+                self._compare_checkout(run, run.home.outer)
+                self._compare_branch(run, run.home)
+            for here in _places_using_branch(run):
+                self._compare_branch(run, here)
+                self._refuse_if_switched(run.agent, here)
+
+    def expect_switch(self, run: HookRun) -> None:
+        """If an allowed call may switch branches, accept the next branch that is seen. No hook may report its end."""
+        for root in _switched_roots(run):
+            self._notices.forget_branch(run.agent, root)
+
+    def _compare_checkout(self, run: HookRun, here: Checkout) -> None:
+        """Subagents can share one working directory, so a sibling's ``cd`` moves them all. Raises: Denied."""
+        event, notices = run.event, self._notices
+        prefix = f"checkout of {event.session}/{event.subagent} "  # under a chosen name, agents share their notices
+        is_own_directory = not (event.names_directory or (event.hides_directory and event.subagent))
+        if not is_own_directory or notices.has_told(run.agent, prefix + here.root):
+            return
+        known = notices.told_keys(run.agent, prefix)
+        notices.forget_key(run.agent, *known)
+        notices.remember(run.agent, [prefix + here.root])
+        left = known[-1].removeprefix(prefix) if known else ""
+        place = _describe(here)
+        if not left:
+            is_in_submodule = run.home != here
+            if not is_in_submodule and _looks_like_worktree(here, event.directory):
+                notices.add(run.agent, f"synapse-git: This folder is not a worktree. Git acts on {place}.")
+        elif event.moment is Moment.AFTER and _MAY_CHANGE_DIRECTORY.search(event.command):
+            if notices.branch(run.agent, here.root) is None:
+                notices.add(run.agent, f"synapse-git: You are now in {place}.")
+        elif os.path.lexists(f"{left}/.git"):
+            way = (
+                f"If you did not mean to leave, check what your last call changed, and go back:  cd {texts.shell(left)}"
+            )
+            notices.add(run.agent, f"synapse-git: You are now in {place}. {way}")
+        else:
+            text = f"{repo_paths.show(left)} is no longer a worktree. Git acts on {place}."
+            is_still_inside = repo_paths.covers(left, event.directory)
+            if is_still_inside and event.moment is Moment.BEFORE and _places_using_branch(run):
+                raise Denied(Explanation(text, (_REPEAT,)))
+            notices.add(run.agent, f"synapse-git: {text}")
+
+    def _compare_branch(self, run: HookRun, here: Checkout) -> None:
+        before, branch = self._notices.branch(run.agent, here.root), checkout.branch(here.git_dir)
+        # A rebase, a bisection and a landing detach HEAD only for a while.
+        if before == branch or rebase_key(here.git_dir) or move_notices.is_landing(self._guard.services, here):
+            return
+        is_own_switch = run.event.moment is Moment.AFTER and here.root in _switched_roots(run)
+        # A notice that waits already has the branch that the agent knows.
+        if before is not None and not is_own_switch and not self._waiting_switches(run.agent, here):
+            if reflogs.was_renamed(here.common_dir, before, branch):
+                text = f"The branch {texts.said(before)} was renamed to {texts.said(branch)}."
+                self._notices.add(run.agent, f"synapse-git: {text}")
+            else:
+                self._notices.post(run.agent, BranchSwitched(here.root, before))
+        self._notices.set_branch(run.agent, here.root, branch)
+
+    def _refuse_if_switched(self, agent: str, here: Checkout) -> None:
+        """The refusal takes the place of the notice that waits. Raises: Denied."""
+        for notice in self._waiting_switches(agent, here):
+            if text := wording.word(self._guard, agent, notice).text:
+                self._notices.withdraw(agent, [notice])
+                split = f"synapse-git split BRANCH --from {texts.shell(notice.before or 'COMMIT')}"
+                way = f"If not, switch back, or move your changes to a worktree:  {split}"
+                raise Denied(Explanation(text, (_REPEAT, way)))
+
+    def _waiting_switches(self, agent: str, here: Checkout) -> list[BranchSwitched]:
+        waiting = self._notices.waiting(agent)
+        return [notice for notice in waiting if isinstance(notice, BranchSwitched) and notice.root == here.root]
+
+    def _store(self, session: str, here: Checkout, branch: str) -> None:
+        if self._stored.get((session, here.root)) == branch:
+            return
+        recorder = self._guard.work.checkout(here).recorder
+        recorder.store.put_fact(_KIND, f"{recorder.id} {session}", os.fsencode(branch))
+        self._stored[session, here.root] = branch
+        trim(self._stored, _MAX_STORED)
+
+
+def _git_steps(run: HookRun) -> Iterator[tuple[Step, Checkout | None]]:
+    """Yield the call's steps that use Git, each with its checkout. Raises: CheckoutError, TooComplex."""
+    if not _MAY_USE_GIT.search(run.event.command):
+        return
+    steps = [step for step in read_intent(run.event).steps if step.is_git or _commits_or_lands(step)]
+    for step in resolve.settled(steps):
+        yield step, run.checkouts.around(step.directory) if step.directory else run.home
+
+
+def _commits_or_lands(step: Step) -> bool:
+    return step.name == own_commands.COMMIT or any(isinstance(effect, Lands) for effect in step.effects)
+
+
+def _switched_roots(run: HookRun) -> set[str]:
+    """Find the checkouts that the call itself may leave on another branch."""
+    roots = set[str]()
+    with suppress(CheckoutError, TooComplex):  # then the agent hears of its own switch too
+        for step, here in _git_steps(run):
+            for effect in step.effects:
+                if isinstance(effect, Removes):  # the next worktree at this path has a branch of its own
+                    roots.update(effect.paths)
+                elif here and _may_change_branch(effect):
+                    roots.add(here.root)
+    return roots
+
+
+def _may_change_branch(effect: Effect) -> bool:
+    match effect:
+        case MovesHead("rebase"):
+            return effect.replays is not None
+        case MovesHead():
+            return effect.how != "pull"
+        case Lands():
+            return not effect.rebase
+    return False
+
+
+def _places_using_branch(run: HookRun) -> list[Checkout]:
+    """List the checkouts whose current branch the call changes or publishes, unless it has chosen that branch first."""
+    places, switched = [], []
+    for step, here in _git_steps(run):
+        if any(map(_chooses_branch, step.effects)):
+            switched.append(here)
+        elif here and here not in switched and _uses_current_branch(step):
+            places.append(here)
+    return places
+
+
+def _uses_current_branch(step: Step) -> bool:
+    """Does the step commit on, land, rebase or push whichever branch is checked out?"""
+    for effect in step.effects:
+        match effect:
+            case Lands():
+                return effect.rebase or not (effect.names or effect.everything)
+            case Pushes():
+                return not effect.refspecs or any(map(_FROM_HEAD.match, effect.refspecs))
+    return step.name in ("git commit", own_commands.COMMIT)
+
+
+def _has_chosen_branch(run: HookRun, home: Checkout) -> bool:
+    """Has the call that just ended made an earlier switch irrelevant?"""
+    if run.event.moment is Moment.AFTER and not run.event.failed:
+        with suppress(CheckoutError, TooComplex):
+            return any(here == home and any(map(_chooses_branch, step.effects)) for step, here in _git_steps(run))
+    return False
+
+
+def _chooses_branch(effect: Effect) -> bool:
+    """A new branch that starts at HEAD would still begin on the wrong one."""
+    match effect:
+        case MovesHead("switch"):
+            return True
+        case MovesHead("new branch"):
+            return effect.target != "HEAD"
+    return False
+
+
+def _looks_like_worktree(here: Checkout, directory: str) -> bool:
+    """Is ``directory`` like the folder that a removed worktree leaves, and not just a new one of the project?"""
+    inner = os.path.relpath(directory, here.root)
+    if inner == ".":
+        return False
+    may_hold_worktree = "worktree" in inner or git.output(here.root, "check-ignore", "--", f"./{inner}", ok=(0, 1))
+    return bool(may_hold_worktree) and not git.output(here.root, "ls-files", "--", *uncommitted.specs([inner]))
+
+
+def _describe(here: Checkout) -> str:
+    kind = "main checkout" if here.git_dir == here.common_dir else "worktree"
+    branch = texts.said(checkout.branch(here.git_dir)) or "a commit without a branch"
+    return f"the {kind} {repo_paths.show(here.root)}, on {branch}"

@@ -1,0 +1,213 @@
+"""Check a waiting notice against the present, and put what still holds into words."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from typing import assert_never
+
+from synapse_git.base import repo_paths, texts
+from synapse_git.changes.turns import undo_reversals
+from synapse_git.changes.turns.file_versions import FileVersions
+from synapse_git.changes.undo_key import reasons, standing_undos
+from synapse_git.history.recording.by_git import committed_lines
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage import turns
+from synapse_git.history.storage.records import EntryKind
+from synapse_git.history.storage.store import Stored
+from synapse_git.repo import checkout, commit_lists, refs
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.claims import after_undo, move_notices
+from synapse_hub.guard.notices import commit_loss_reports, line_notices, loss_wording
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions import notice_kinds as kinds
+from synapse_hub.guard.sessions.notices import Worded
+
+_MAX_UNDONE_FILES = 10
+_MAX_NAMED_SWAPS = 3
+
+
+def word(guard: Guard, reader: str, notice: kinds.Notice) -> Worded:
+    """What ``reader`` is told now. The text is empty if the notice no longer holds. Raises: SynapseError, OSError."""
+    match notice:
+        case kinds.Remark():
+            return Worded(notice.text)
+        case kinds.LinesLost():
+            return loss_wording.word(guard, reader, notice)
+        case kinds.CommitsDropped():
+            return Worded(commit_loss_reports.word(notice))
+        case _ if os.path.lexists(f"{notice.root}/.git"):
+            return _in_checkout(guard, guard.checkouts.at(notice.root), notice)
+        case _:
+            return Worded("")
+
+
+def _in_checkout(guard: Guard, here: Checkout, notice: kinds.InCheckout) -> Worded:
+    match notice:
+        case kinds.Undone():
+            return _undone(guard, here, notice)
+        case kinds.UndoReversed():
+            return _undo_reversed(guard, here, notice)
+        case kinds.Adopted():
+            text = _adopted(guard, here, notice)
+        case kinds.SplitOff():
+            text = _split_off(here, notice)
+        case kinds.BranchSwitched():
+            text = _branch_switched(guard, here, notice)
+        case kinds.Committed():
+            text = _committed(guard, here, notice)
+        case kinds.TouchedUp():
+            text = _touched_up(guard, here, notice)
+        case kinds.Rewritten():
+            text = _rewritten(guard, here, notice)
+        case _:
+            assert_never(notice)
+    return Worded(text)
+
+
+def _undone(guard: Guard, here: Checkout, notice: kinds.Undone) -> Worded:
+    recorder = guard.work.checkout(here).recorder
+    paths = [path for path in notice.paths if not _is_recovered(recorder, path, after=notice.entry)]
+    if not paths:
+        return Worded("")
+    places = _shown(paths)
+    if notice.changes:
+        what = "only your changes"
+        places = [described for path, described in notice.changes if path in paths] or places
+    elif not notice.turns:
+        what = "your uncommitted changes"
+    elif notice.which:
+        what = f"your changes of {notice.which}"
+    elif notice.turns > 1:
+        what = f"the changes of your last {notice.turns} turns"
+    elif notice.by_number:
+        what = "the changes of one of your turns"
+    else:
+        what = "the changes of your last turn"
+    files = texts.few(places, _MAX_UNDONE_FILES)
+    text = (
+        f"synapse-git: {notice.actor or 'The user'} has undone {what} in {files}. That was deliberate: "
+        "do not redo or recover them unless you are asked to. Read those files again before you edit."
+    )
+    if notice.committed:
+        text += " Your commits stay as they are, and the undo is not committed."
+    return Worded(text, after_undo.keys_for_next_reversal(recorder, notice.root, paths))
+
+
+def _is_recovered(recorder: Recorder, path: str, *, after: int) -> bool:
+    """Was the file's last undo up to the entry ``after`` reversed? A later `redo` may be that of another undo."""
+    later: list[Stored] = []
+    for stored in recorder.store.entries_of(recorder.id, path):
+        if stored.id > after:
+            later.insert(0, stored)
+        elif not any(after_undo.is_recovery(change.entry) for change in later):
+            return False
+        elif stored.entry.kind is EntryKind.UNDO:
+            versions = FileVersions(recorder.store, recorder.tree)
+            return stored.id in undo_reversals.reversals(versions, [stored, *later])
+    return bool(later)
+
+
+def _undo_reversed(guard: Guard, here: Checkout, notice: kinds.UndoReversed) -> Worded:
+    paths = _with_lines_of(guard, here, notice.owner, notice.paths)
+    if not paths:
+        return Worded("")
+    recorder = guard.work.checkout(here).recorder
+    numbers: set[int] = set()
+    keys: list[str] = []
+    for undo in standing_undos.find(recorder.store, recorder.id):
+        still_undone = set(undo.paths).intersection(paths)
+        if undo.writer == notice.owner and still_undone:
+            numbers |= undo.touched_turns
+            keys += after_undo.keys_for_next_reversal(recorder, notice.root, still_undone)
+    files = texts.few(_shown(paths), _MAX_UNDONE_FILES)
+    named = [turn for turn in turns.of(recorder.store, notice.owner) if turn.number in numbers]
+    if not named:
+        return Worded(f"synapse-git: The undo was reversed: your changes in {files} are back.", keys)
+    rest = reasons.all_quoted(named, notice.owner)
+    return Worded(f"synapse-git: One undo was reversed in {files}, but the undo of {rest} still stands there.", keys)
+
+
+def _adopted(guard: Guard, here: Checkout, notice: kinds.Adopted) -> str:
+    paths = _with_lines_of(guard, here, notice.owner, notice.paths)
+    if not paths:
+        return ""
+    return f"synapse-git: The user has made the changes in {texts.few(_shown(paths))} yours."
+
+
+def _split_off(there: Checkout, notice: kinds.SplitOff) -> str:
+    branch = checkout.branch(there.git_dir)
+    where = f"a new worktree, on the branch {texts.said(branch)}" if branch else "a new worktree"
+    return (
+        f"synapse-git: {notice.actor or 'The user'} has moved your uncommitted changes to {where}. "
+        f"Do not redo them here. Continue there:  cd {texts.shell(there.root)}"
+    )
+
+
+def _branch_switched(guard: Guard, here: Checkout, notice: kinds.BranchSwitched) -> str:
+    branch = checkout.branch(here.git_dir)
+    is_back = notice.before == branch or notice.before == refs.head(here.git_dir)
+    if is_back or move_notices.is_landing(guard.services, here):
+        return ""
+    now, before = (texts.said(name) or "a commit without a branch" for name in (branch, notice.before))
+    root = repo_paths.show(here.root)
+    return f"{root} is on {now} now, not on {before} any more: somebody or a script has switched it."
+
+
+def _committed(guard: Guard, here: Checkout, notice: kinds.Committed) -> str:
+    if not _is_on_branch(here, notice.commit):
+        return ""
+    paths = list(notice.paths)
+    if notice.by_edits:  # the owner's lines may have been in the stash at the time
+        paths = [path for path in paths if _commit_has_lines(guard, here, notice, path)]
+    if not paths:
+        return ""
+    return f"{notice.actor} has committed {texts.few(_shown(paths))}, which you were working on."
+
+
+def _is_on_branch(here: Checkout, commit: str) -> bool:
+    """Does HEAD have ``commit``, or a copy that a rebase has made of it?"""
+    return commit_lists.is_empty(here.root, *commit_lists.not_copied(commit, "HEAD"), missing="empty")
+
+
+def _commit_has_lines(guard: Guard, here: Checkout, notice: kinds.Committed, spelled: str) -> bool:
+    watched, path = guard.work.checkout(here), spelled.removeprefix(f"{here.prefix}/")
+    watched.sync_files(also=[path])
+    entry = watched.recorder.tree.objects.entry(notice.commit, path)
+    version = f"{entry.mode:o} {entry.id}" if entry else ""
+    for recorded in committed_lines.since(watched.recorder.store, path, ""):
+        if recorded.base == version and any(owner.may_be(notice.owner) for owner in recorded.owners):
+            return True
+    return False
+
+
+def _touched_up(guard: Guard, here: Checkout, notice: kinds.TouchedUp) -> str:
+    paths = _with_lines_of(guard, here, notice.owner, notice.paths)
+    if not paths:
+        return ""
+    files, changes = texts.few(_shown(paths)), texts.few(notice.changes, _MAX_NAMED_SWAPS)
+    return f"synapse-git: {notice.actor} touched up your lines in {files} ({changes}). They stay yours."
+
+
+def _rewritten(guard: Guard, here: Checkout, notice: kinds.Rewritten) -> str:
+    if not notice.is_agreed and not _with_lines_of(guard, here, notice.owner, [notice.path]):
+        return ""
+    file = repo_paths.show(notice.path)
+    text = f"synapse-git: {notice.actor} has rewritten uncommitted lines of yours in {file}. Read it again."
+    if notice.is_agreed:
+        text = f"synapse-git: With the user's yes, {notice.actor} has changed your lines in {file}. Keep it that way."
+    return f"{text} {line_notices.ONLY_TOGETHER}" if notice.is_joined else text
+
+
+def _with_lines_of(guard: Guard, here: Checkout, agent: str, paths: Sequence[str]) -> list[str]:
+    """Those of ``paths`` in which ``agent`` has uncommitted changes now, written by it or passed to it."""
+    found, view = [], guard.sessions.handed(agent)
+    for path, state in guard.work.states(here, paths).items():
+        owners = state.ownership.owners
+        if any(owner.may_be(agent) for owner in owners | view.writers(owners)):
+            found.append(path)
+    return found
+
+
+def _shown(paths: Sequence[str]) -> list[str]:
+    return list(map(repo_paths.show, paths))
