@@ -14,7 +14,7 @@ _ALWAYS = (
     "tests/hub/guard/calls/checks/test_line_claims.py",
     "tests/hub/guard/agent_hooks/test_three_agents.py",
     "tests/hub/guard/claims/test_discarded_work.py",
-    "tests/hub/guard/claims/test_handoff.py",
+    "tests/hub/guard/handovers/test_handoff.py",
     "tests/hub/guard/line_authors/test_adoption.py",
     "tests/invariants/test_command_line_model.py",
 )

@@ -14,9 +14,9 @@ from synapse_git.agents.actor import OVER, Actor, ActorKind
 from synapse_git.base import texts
 from synapse_git.base.errors import SynapseError
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.claims.handoffs import Handoffs
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.handovers.handoffs import Handoffs
 from synapse_hub.guard.sessions import delegates, terminals
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds

@@ -15,8 +15,8 @@ from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import FileSet, Stored
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims import rejections
 from synapse_hub.guard.line_authors.work_owners import changed_lately
+from synapse_hub.guard.losses import rejections
 from synapse_hub.guard.notices import introduction, loss_wording, neighbour_requests
 from synapse_hub.guard.notices.changed_files import ChangedFiles
 from synapse_hub.guard.rules.model.scene import Guard

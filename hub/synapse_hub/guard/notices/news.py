@@ -11,11 +11,12 @@ from synapse_git.agents.actor import ActorKind
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.claims import after_undo, stale_writes
-from synapse_hub.guard.claims.loss_reports import LossReports
-from synapse_hub.guard.claims.publishing import Publisher
+from synapse_hub.guard.claims import after_undo
 from synapse_hub.guard.dialects.agent_event import Dialect, Moment
 from synapse_hub.guard.line_authors import prompts, sync_points
+from synapse_hub.guard.losses import stale_writes
+from synapse_hub.guard.losses.loss_reports import LossReports
+from synapse_hub.guard.losses.publishing import Publisher
 from synapse_hub.guard.notices import (
     commit_order,
     failed_edits,

@@ -21,7 +21,7 @@ from synapse_git.views import open_requests
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
-from synapse_hub.guard.claims.handoffs import Handoffs
+from synapse_hub.guard.handovers.handoffs import Handoffs
 from synapse_hub.guard.sessions import mail_delivery
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.takeover_consent import TakeoverConsent

@@ -31,12 +31,12 @@ from synapse_git.repo import checkout, guard_settings, running_hooks
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
-from synapse_hub.guard.claims import rejections, shown_stashes, stale_writes
-from synapse_hub.guard.claims.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.claims.line_claims import LineClaims
-from synapse_hub.guard.claims.loss_notices import LossNotices
 from synapse_hub.guard.line_authors import shown_work
 from synapse_hub.guard.line_authors.checkouts import Checkouts
+from synapse_hub.guard.losses import rejections, shown_stashes, stale_writes
+from synapse_hub.guard.losses.approved_changes import ApprovedCalls, is_approved
+from synapse_hub.guard.losses.loss_notices import LossNotices
 from synapse_hub.guard.sessions.notice_kinds import LossView
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout

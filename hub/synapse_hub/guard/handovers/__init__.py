@@ -1,0 +1,1 @@
+"""Pass an agent's task, claims and uncommitted lines to another agent."""
