@@ -170,7 +170,7 @@ def faults(session: nox.Session) -> None:
 def days(session: nox.Session) -> None:
     """An hour of simulated days with new seeds, or the seeds and options after ``--``. Needs Git LFS."""
     _prepare(session)
-    session.run("python", "-m", "tests.days", *(session.posargs or ["--minutes", "60", "--jobs", "2"]))
+    session.run("python", "-m", "tests.simulated_days", *(session.posargs or ["--minutes", "60", "--jobs", "2"]))
 
 
 @nox.session

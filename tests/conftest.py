@@ -30,9 +30,16 @@ _MEMORY = "/dev/shm"
 _ROOM_BYTES = 2 << 30
 # A worker takes a whole file at a time. Long files start first, so that the run ends with short ones on all cores.
 _LONG_FIRST = (
-    "tests/days/test_days.py",
+    "tests/simulated_days/test_days.py",
     *("tests/test_documents.py", "tests/hub/guard/agent_hooks/test_commands.py", "tests/e2e/", "tests/landing/"),
-    *("tests/faults/", "tests/machine/", "tests/hub/guard/calls/", "tests/hub/team/", "tests/history/", "tests/cli/"),
+    *(
+        "tests/faults/",
+        "tests/model_based/",
+        "tests/hub/guard/calls/",
+        "tests/hub/team/",
+        "tests/history/",
+        "tests/cli/",
+    ),
     *("tests/hooks/", "tests/changes/", "tests/hub/guard/git_hooks/", "tests/hub/guard/rules/", "tests/hub/watch/"),
     *(
         "tests/hub/guard/claims/",

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import MAX_DECLARED_PATHS, MAX_PATH_BYTES
 from synapse_git.base.errors import InvalidScope
-from tests.machine.shadow import overlapping, parts
+from tests.model_based.shadow import overlapping, parts
 
 NAMES = st.sampled_from(["a", "ab", "b", "a-b", ".a", "a b", "A"])
 PATHS = st.lists(NAMES, max_size=4).map("/".join)

@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from tests.machine.shadow import Shadow
+from tests.model_based.shadow import Shadow
 
 PRINCIPAL = "the user"
 Answer = Mapping[str, Any]

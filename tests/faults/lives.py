@@ -26,7 +26,7 @@ from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State
 from synapse_hub.journal.journal import Journal
 from synapse_hub.writer import Hub
-from tests.machine.shadow import overlapping, parts
+from tests.model_based.shadow import overlapping, parts
 
 # A journal is left for a fresh one after so many lives, since each life replays it.
 _LIVES_OF_A_JOURNAL = 250

@@ -24,7 +24,7 @@ _HUB_FIXTURES = frozenset({"box", "account", "alone", "crowd", "own_hub", "runni
 _SLOW_FIXTURES = frozenset({"chromium", "database_server"})
 _SLOW_SUITES = (
     # Most of these run whole installations, in ways of their own.
-    *("tests/days/", "tests/e2e/", "tests/faults/"),
+    *("tests/simulated_days/", "tests/e2e/", "tests/faults/"),
     # These read all of the source.
     *("tests/test_documents.py", "tests/test_commands_in_texts.py"),
     *("tests/repo/test_only_repo_queries_commits.py", "tests/history/storage/test_named_queries.py"),
