@@ -112,7 +112,7 @@ class ChangeChecks:
         explain = partial(enforcement.explain, self._guard.sessions, agent, inspection.findings)
         try:
             commit_check.refuse_if_blocked(inspection.claims, explain)
-            enforcement.enforce(self._guard, agent, inspection.findings)
+            enforcement.enforce(self._guard, agent, inspection.findings_for_rules)
         except Denied:
             self.note_refusal(inspection)
             raise

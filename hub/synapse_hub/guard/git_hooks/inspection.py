@@ -50,6 +50,11 @@ class Inspection(NamedTuple):
     claims: ClaimsVerdict = ClaimsVerdict({})
 
     @property
+    def findings_for_rules(self) -> Sequence[Finding]:
+        """The findings that the rules judge. One about a claim only gives `refuse_if_blocked` its words."""
+        return () if self.claims.problem else self.findings
+
+    @property
     def is_logged(self) -> bool:
         """Has the check of the claims logged a refusal?"""
         return any(isinstance(finding.fact, GitChange) and finding.fact.problem for finding in self.findings)
