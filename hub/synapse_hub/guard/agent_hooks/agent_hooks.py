@@ -13,7 +13,7 @@ from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
 from synapse_git.base.errors import AnotherHub, SynapseError
 from synapse_git.client.hook_protocol import ATTENDED, WAIT
 from synapse_git.repo import git
-from synapse_hub.guard.agent_hooks import copied_work, unchecked
+from synapse_hub.guard.agent_hooks import copied_work, unchecked, unexpected_branches
 from synapse_hub.guard.agent_hooks.displaced_hooks import DisplacedHooks
 from synapse_hub.guard.agent_hooks.first_visits import FirstVisits
 from synapse_hub.guard.agent_hooks.hidden_worktrees import HiddenWorktrees, require_directory
@@ -252,7 +252,7 @@ class AgentHooks:
         try:
             if dialect.hides_worktrees and run.home:
                 require_directory(run.event)
-            self._news.whereabouts.before_call(run)
+            unexpected_branches.check(self._news.whereabouts, run)
             question = self._calls.begin(run)
             self._news.whereabouts.expect_switch(run)
             self._displaced.before_call(run)

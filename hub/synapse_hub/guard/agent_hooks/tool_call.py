@@ -12,6 +12,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import NamedTuple
 
 from synapse_git.agents import agent_tasks, pending_calls, start_points
@@ -23,7 +24,7 @@ from synapse_git.history.storage import worktree_tips
 from synapse_git.history.storage.worktree_tips import WorktreeTip
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.agent_hooks import attendance
+from synapse_hub.guard.agent_hooks import attendance, misfit_patches
 from synapse_hub.guard.calls.checks import repointed_virtualenvs, writing_commands
 from synapse_hub.guard.calls.checks.call_checks import AllowedCall, CallChecks
 from synapse_hub.guard.calls.checks.call_consent import CallConsent
@@ -56,8 +57,10 @@ from synapse_hub.guard.notices import (
     moved_edits,
     own_resets,
     pull_reports,
+    virtualenv_reports,
     wrong_pops,
 )
+from synapse_hub.guard.notices.affected_holders import AffectedHolders
 from synapse_hub.guard.notices.briefing import Briefing
 from synapse_hub.guard.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.notices.line_notices import LineNotices
@@ -114,7 +117,8 @@ class ToolCall:
         self._guard = stages.guard
         self._record = HistoryRecord(stages.guard.work.histories, agent, call_id, self._was_declined)
         self._index_record = IndexRecord(stages.guard.work, agent, call_id)
-        self._consent = CallConsent(stages.guard, stages.checks.answers, stages.claim_ends)
+        self._consent = CallConsent(self._guard, stages.checks.answers, stages.claim_ends)
+        self._holders = AffectedHolders(self._guard)
         # What `begin` remembers for `end` and `abandon`.
         self._intent: Intent | None = None
         self._edits: dict[str, AnnouncedEdit] = {}
@@ -157,7 +161,9 @@ class ToolCall:
         )
         places = _places(run, intent)
         self._enter(run, intent)
-        repointed_virtualenvs.check_removal(self._guard.sessions.notices, run, intent.steps)
+        notices = self._guard.sessions.notices
+        tell_person = partial(virtualenv_reports.tell_person, notices, run.agent)
+        repointed_virtualenvs.check_removal(notices, run, intent.steps, on_unrepaired=tell_person)
         stages.stash.enter(self, run, intent)
         shared = stages.shared_files.among(places, intent.named)
         likely = stages.shared_files.among(places, writing_commands.likely_files(intent.commands))
@@ -169,9 +175,11 @@ class ToolCall:
                 self._begin_unsynced(run, places, intent, approval)
                 raise
             with suppress(CheckoutError):  # it only serves advice, and the checks must still run
-                failed_edits.check_patch(self._guard, run, intent)
+                misfit_patches.check_patch(self._guard, run, intent)
             allowed = self._admit(run, intent, approval, shared, synced_at)
-            running = self._consent.begin(approval, intent, allowed, places)
+            running = approval.conclude()  # refuses if a parallel call has used up the yes
+            self._holders.expect(allowed.notices)
+            self._consent.begin(running, intent, allowed, places)
             self._pulls = allowed.pulls
             self._kept_edits = allowed.kept_edits if approval.prompt else None
             if intent.may_write and not self.has_ended:  # after a timeout, the call may be over by now
@@ -451,7 +459,8 @@ class ToolCall:
         if intent.discards and run.home:
             stages.claim_ends.clean_up(self.agent, run.home)
         may_still_run = goes_on or event.background or bool(jobs)
-        self._consent.tell_holders(self.agent, stakes, has_failed=event.failed, goes_on=may_still_run)
+        self._holders.tell(has_failed=event.failed, goes_on=may_still_run)
+        self._consent.clean_up(self.agent, stakes)
         for tips in self._branch_tips:
             stages.moved_branches.after(run.author, tips)
         self._forget_approved_worktrees()
@@ -484,6 +493,7 @@ class ToolCall:
             for question in dict.fromkeys(stake.question for stake in approved.stakes):
                 self._stages.log.approval(self.agent, run.home, question, time.time() - approved.began)
             self._consent.end(approved)
+            self._holders.tell_caller(approved)
             # The hooks of agents without a dialog do not tell whether a command has failed.
             may_have_failed = event.failed or (bool(event.command) and not approved.prompts)
             if may_have_failed and self._consent.has_moved_no_ref():

@@ -15,7 +15,6 @@ from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.base.bounded import trim
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.agent_hooks.open_calls import OpenCalls
-from synapse_hub.guard.calls.checks import repointed_virtualenvs
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.records import transcripts
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
@@ -23,6 +22,7 @@ from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, Moment, TaskKind
 from synapse_hub.guard.line_authors.agent_turns import AgentTurns
 from synapse_hub.guard.line_authors.succession import Succession
+from synapse_hub.guard.notices import virtualenv_reports
 from synapse_hub.guard.sessions import session_processes, teammates
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_memory import TurnLog
@@ -229,7 +229,7 @@ class TurnEnds:
         if run.event.left_running is not None:
             self._note_background(session_of(run.agent), run.event.process, run.event.left_running)
         if run.home:  # the agent's program may now remove its worktree, with no hook
-            repointed_virtualenvs.tell_person(self._sessions.notices, run.agent, run.home)
+            virtualenv_reports.tell_person(self._sessions.notices, run.agent, run.home)
 
     def _note_background(self, session: str, pid: int, tasks: Sequence[BackgroundTask]) -> None:
         """Store what one process has left running. It knows nothing of the tasks in the session's other terminals."""

@@ -51,7 +51,8 @@ class News:
         self._briefing = briefing
         self._conflicts = conflicts
         self._neighbours = Neighbours(guard)
-        self.whereabouts = Whereabouts(guard)
+        self._word = partial(wording.word, guard)
+        self.whereabouts = Whereabouts(guard, self._word)
         self._reports = reports
         self._publisher = publisher
         # Sessions that have started. Some programs pass nothing on to the model before its first tool.
@@ -135,7 +136,7 @@ class News:
         # A session that is resumed may have the comments in its prompt, so they wait until that is known.
         if event.moment is not Moment.START and not event.subagent:
             lines += self._guard.sessions.comments.fitting(run.agent, room - tokens.count(*lines))
-        lines += notices.fitting(run.agent, room - tokens.count(*lines), partial(wording.word, self._guard, run.agent))
+        lines += notices.fitting(run.agent, room - tokens.count(*lines), partial(self._word, run.agent))
         lines += self._messages(run, room - tokens.count(*lines))
         # Otherwise a model takes the notice for a refusal, and repeats the edit.
         was_edit = event.edits and not (event.command or event.failed)

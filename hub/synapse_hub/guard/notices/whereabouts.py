@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from synapse_git.base import repo_paths, texts
@@ -20,13 +20,12 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import read_intent
 from synapse_hub.guard.claims import move_notices
-from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.line_authors.git_operation import rebase_key
-from synapse_hub.guard.notices import wording
 from synapse_hub.guard.rules.commands import own_commands, resolve
 from synapse_hub.guard.rules.model.scene import Guard
-from synapse_hub.guard.sessions.notice_kinds import BranchSwitched
+from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Notice
+from synapse_hub.guard.sessions.notices import Worded
 from synapse_hub.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
 from synapse_hub.shell.parser import TooComplex
 
@@ -37,13 +36,16 @@ _MAY_CHANGE_DIRECTORY = re.compile(r"\b(cd|pushd|popd)\b")
 _MAY_USE_GIT = re.compile(r"\b(git|gh|glab)\b")
 # A refspec such as `HEAD:main` or `+@`. A word that only the shell knows is "?", and often the current branch's name.
 _FROM_HEAD = re.compile(r"\+?(HEAD|@|\?)($|[:~^])")
-_REPEAT = "If that is the right branch, run the call again."
 
 
 class Whereabouts:
-    """Follows where each agent believes that it is. Methods may raise `CheckoutError`."""
+    """Follows where each agent believes that it is. Methods may raise `CheckoutError`.
 
-    def __init__(self, guard: Guard) -> None:
+    ``word`` returns what a notice tells an agent now.
+    """
+
+    def __init__(self, guard: Guard, word: Callable[[str, Notice], Worded]) -> None:
+        self._word = word
         self._guard = guard
         self._notices = guard.sessions.notices
         # By session id and checkout: the branch that this hub has last stored.
@@ -60,40 +62,33 @@ class Whereabouts:
 
     def check(self, run: HookRun, home: Checkout) -> None:
         """Queue a notice of what has changed, and store the branch that the agent knows after this hook."""
-        self._compare_checkout(run, home.outer)
-        self._compare_branch(run, home)
+        self.compare_checkout(run, home.outer)
+        self.compare_branch(run, home)
         if (waiting := self._waiting_switches(run.agent, home)) and _has_chosen_branch(run, home):
             self._notices.withdraw(run.agent, waiting)
         if run.event.session and not run.event.subagent:
             with suppress(HistoryError):  # a full disk must not hold back the other notices
                 self._store(run.event.session, home, self._notices.branch(run.agent, home.root) or "")
 
-    def before_call(self, run: HookRun) -> None:
-        """Queue a notice of what has changed between two calls.
-
-        Raises:
-            Denied: once, if the call would commit on, rebase or push another branch than the agent knows.
-        """
-        with suppress(CheckoutError, TooComplex):  # the call's other checks must still run
-            if run.home:
-                self._compare_checkout(run, run.home.outer)
-                self._compare_branch(run, run.home)
-            for here in _places_using_branch(run):
-                self._compare_branch(run, here)
-                self._refuse_if_switched(run.agent, here)
-
     def expect_switch(self, run: HookRun) -> None:
         """If an allowed call may switch branches, accept the next branch that is seen. No hook may report its end."""
         for root in _switched_roots(run):
             self._notices.forget_branch(run.agent, root)
 
-    def _compare_checkout(self, run: HookRun, here: Checkout) -> None:
-        """Subagents can share one working directory, so a sibling's ``cd`` moves them all. Raises: Denied."""
+    def compare_checkout(self, run: HookRun, here: Checkout) -> str:
+        """Queue a notice if the agent is in another checkout than it last heard.
+
+        Subagents can share one working directory, so a sibling's ``cd`` moves them all.
+
+        Returns:
+            Mostly ''. If the agent's worktree is gone, and its call is about to use the branch of the checkout around
+            that folder, a notice would come too late. Its text is then returned, and not queued.
+        """
         event, notices = run.event, self._notices
         prefix = f"checkout of {event.session}/{event.subagent} "  # under a chosen name, agents share their notices
         is_own_directory = not (event.names_directory or (event.hides_directory and event.subagent))
         if not is_own_directory or notices.has_told(run.agent, prefix + here.root):
-            return
+            return ""
         known = notices.told_keys(run.agent, prefix)
         notices.forget_key(run.agent, *known)
         notices.remember(run.agent, [prefix + here.root])
@@ -114,11 +109,13 @@ class Whereabouts:
         else:
             text = f"{repo_paths.show(left)} is no longer a worktree. Git acts on {place}."
             is_still_inside = repo_paths.covers(left, event.directory)
-            if is_still_inside and event.moment is Moment.BEFORE and _places_using_branch(run):
-                raise Denied(Explanation(text, (_REPEAT,)))
+            if is_still_inside and event.moment is Moment.BEFORE and places_using_branch(run):
+                return text
             notices.add(run.agent, f"synapse-git: {text}")
+        return ""
 
-    def _compare_branch(self, run: HookRun, here: Checkout) -> None:
+    def compare_branch(self, run: HookRun, here: Checkout) -> None:
+        """Queue a notice if somebody else has switched or renamed the branch that the agent knows in ``here``."""
         before, branch = self._notices.branch(run.agent, here.root), checkout.branch(here.git_dir)
         # A rebase, a bisection and a landing detach HEAD only for a while.
         if before == branch or rebase_key(here.git_dir) or move_notices.is_landing(self._guard.services, here):
@@ -133,14 +130,13 @@ class Whereabouts:
                 self._notices.post(run.agent, BranchSwitched(here.root, before))
         self._notices.set_branch(run.agent, here.root, branch)
 
-    def _refuse_if_switched(self, agent: str, here: Checkout) -> None:
-        """The refusal takes the place of the notice that waits. Raises: Denied."""
+    def take_switch(self, agent: str, here: Checkout) -> tuple[BranchSwitched, str] | None:
+        """Withdraw the waiting notice of a switch that still holds, and return it with its text."""
         for notice in self._waiting_switches(agent, here):
-            if text := wording.word(self._guard, agent, notice).text:
+            if text := self._word(agent, notice).text:
                 self._notices.withdraw(agent, [notice])
-                split = f"synapse-git split BRANCH --from {texts.shell(notice.before or 'COMMIT')}"
-                way = f"If not, switch back, or move your changes to a worktree:  {split}"
-                raise Denied(Explanation(text, (_REPEAT, way)))
+                return notice, text
+        return None
 
     def _waiting_switches(self, agent: str, here: Checkout) -> list[BranchSwitched]:
         waiting = self._notices.waiting(agent)
@@ -192,7 +188,7 @@ def _may_change_branch(effect: Effect) -> bool:
     return False
 
 
-def _places_using_branch(run: HookRun) -> list[Checkout]:
+def places_using_branch(run: HookRun) -> list[Checkout]:
     """List the checkouts whose current branch the call changes or publishes, unless it has chosen that branch first."""
     places, switched = [], []
     for step, here in _git_steps(run):

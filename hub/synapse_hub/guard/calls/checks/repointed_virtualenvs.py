@@ -1,11 +1,10 @@
-"""Report that an install in a worktree has made the main checkout's virtualenv import that worktree's code."""
+"""Refuse to remove a worktree whose code the main checkout's virtualenv imports, after an install in that worktree."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
-from synapse_git.agents.agent_names import session_of
 from synapse_git.base import repo_paths
 from synapse_git.isolation.environment import leads_back
 from synapse_git.repo.checkout import Checkout
@@ -15,21 +14,14 @@ from synapse_hub.guard.rules.commands import resolve
 from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.shell.model.effects import EndsPullRequest, Removes, RemovesWorktree, Step
 
-_TOLD = "repointed "
 
+def check_removal(
+    notices: Notices, run: HookRun, steps: Sequence[Step], on_unrepaired: Callable[[Checkout], None]
+) -> None:
+    """Refuse once to remove or move such a worktree. Raises: Denied, CheckoutError.
 
-def tell_person(notices: Notices, agent: str, here: Checkout) -> None:
-    """Queue the report, once for each session unless it is repaired and happens again. Raises: CheckoutError."""
-    session, prefix = session_of(agent), f"{_TOLD}{here.common_dir} "
-    current = {f"{prefix}{found.virtualenv} {found.worktree}": found for found in leads_back.repointed(here.common_dir)}
-    notices.forget_key(session, *(key for key in notices.told_keys(session, prefix) if key not in current))
-    for key, found in current.items():
-        if notices.first(session, key):
-            notices.add_for_person(session, f"{found.problem}. {found.repair}")
-
-
-def check_removal(notices: Notices, run: HookRun, steps: Sequence[Step]) -> None:
-    """Refuse once to remove or move such a worktree. Raises: Denied, CheckoutError."""
+    ``on_unrepaired`` is called with the agent's checkout if the agent repeats the call without the repair.
+    """
     removals = (Removes, RemovesWorktree, EndsPullRequest)
     removing = [step for step in steps if any(isinstance(effect, removals) for effect in step.effects)]
     effects = [effect for step in resolve.settled(removing) for effect in step.effects]
@@ -44,4 +36,4 @@ def check_removal(notices: Notices, run: HookRun, steps: Sequence[Step]) -> None
             ways = (found.repair, "Then repeat the call. It is refused only this once.")
             raise Denied(Explanation(f"{found.problem}, and would stop working without it.", ways))
         # The agent has not repaired it, and the turn's end cannot find it once the worktree is gone.
-        tell_person(notices, run.agent, run.home)
+        on_unrepaired(run.home)

@@ -1,0 +1,34 @@
+"""Refuse a call once if it would commit on, rebase or push another branch than the agent knows.
+
+Somebody may have switched the branch, or removed the agent's worktree, since its last call. A notice would reach the
+agent only after the call, so the refusal takes its place.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from synapse_git.base import texts
+from synapse_git.base.errors import CheckoutError
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.notices.whereabouts import Whereabouts, places_using_branch
+from synapse_hub.shell.parser import TooComplex
+
+_REPEAT = "If that is the right branch, run the call again."
+
+
+def check(whereabouts: Whereabouts, run: HookRun) -> None:
+    """Compare the call's checkouts and branches with what the agent knows. Raises: Denied."""
+    with suppress(CheckoutError, TooComplex):  # the call's other checks must still run
+        if run.home:
+            if worktree_is_gone := whereabouts.compare_checkout(run, run.home.outer):
+                raise Denied(Explanation(worktree_is_gone, (_REPEAT,)))
+            whereabouts.compare_branch(run, run.home)
+        for here in places_using_branch(run):
+            whereabouts.compare_branch(run, here)
+            if switch := whereabouts.take_switch(run.agent, here):
+                notice, text = switch
+                split = f"synapse-git split BRANCH --from {texts.shell(notice.before or 'COMMIT')}"
+                way = f"If not, switch back, or move your changes to a worktree:  {split}"
+                raise Denied(Explanation(text, (_REPEAT, way)))

@@ -1,0 +1,73 @@
+"""Tell other agents what a call has done to their work, as far as it has really done that."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import refs
+from synapse_hub.guard.calls.checks import taken_work
+from synapse_hub.guard.rules.model.facts import SignalledProcesses
+from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.wording.holder_notices import ApprovedNotice, CarriedNotice, HolderNotice
+
+_APPROVED = "synapse-git: The user has approved this call. The idle agent will be told, so you need not tell it."
+
+
+class AffectedHolders:
+    """Belongs to one `ToolCall`. Compares the state before the call with the state after it."""
+
+    def __init__(self, guard: Guard) -> None:
+        self._guard = guard
+        self._sessions = guard.sessions
+        # Each with what tells whether it has come true, as that was before the call.
+        self._carried: dict[CarriedNotice, object] = {}
+        self._approved: list[tuple[ApprovedNotice, taken_work.FindTaken]] = []
+
+    def expect(self, expected: Sequence[HolderNotice]) -> None:
+        """Note the present state of all that these notices are about, and forget earlier ones."""
+        self._carried, self._approved = {}, []
+        for notice in expected:
+            if isinstance(notice, CarriedNotice):
+                self._carried[notice] = self._evidence(notice)
+                continue
+            with suppress(CheckoutError):  # the question must still be asked
+                self._approved.append((notice, taken_work.watch(self._guard.checkouts, notice.finding.fact)))
+
+    def tell_caller(self, call: RunningCall) -> None:
+        """If the person has approved the call at a prompt, tell its agent that the idle holder will hear of it."""
+        if call.was_prompted and any(stake.is_about_agent for stake in call.stakes):
+            self._sessions.notices.add(call.agent, _APPROVED)
+
+    def tell(self, *, has_failed: bool, goes_on: bool) -> None:
+        """Tell the agents whose work the call has touched. ``goes_on``: a part of it may still run."""
+        for holder, text in dict.fromkeys(self._true_notices(has_failed=has_failed, goes_on=goes_on)):
+            self._sessions.notices.add(self._sessions.listener(holder), text)
+        self.expect([])
+
+    def _true_notices(self, *, has_failed: bool, goes_on: bool) -> Iterator[tuple[str, str]]:
+        """Yield each holder with a text about what has happened to its work."""
+        for carried, before in self._carried.items():
+            if self._evidence(carried) != before:
+                yield carried.holder, carried.text
+        for approved, find_taken in self._approved:
+            try:
+                done = approved.as_done(find_taken())
+            except CheckoutError:  # the call may have removed the repository
+                continue
+            may_be_shutting_down = isinstance(approved.finding.fact, SignalledProcesses) and not has_failed
+            if done:
+                yield approved.holder, done
+            elif goes_on or may_be_shutting_down:
+                yield approved.holder, approved.as_pending()
+
+    def _evidence(self, notice: CarriedNotice) -> object:
+        if notice.paths:
+            return list(map(os.path.lexists, notice.paths))
+        if not notice.root or not os.path.lexists(f"{notice.root}/.git"):
+            return None
+        here = self._guard.checkouts.at(notice.root)
+        return refs.head(here.git_dir), refs.stash(here.common_dir), refs.branch(here.git_dir)

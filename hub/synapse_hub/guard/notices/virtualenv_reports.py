@@ -1,0 +1,20 @@
+"""Report that an install in a worktree has made the main checkout's virtualenv import that worktree's code."""
+
+from __future__ import annotations
+
+from synapse_git.agents.agent_names import session_of
+from synapse_git.isolation.environment import leads_back
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.sessions.notices import Notices
+
+_TOLD = "repointed "
+
+
+def tell_person(notices: Notices, agent: str, here: Checkout) -> None:
+    """Queue the report, once for each session unless it is repaired and happens again. Raises: CheckoutError."""
+    session, prefix = session_of(agent), f"{_TOLD}{here.common_dir} "
+    current = {f"{prefix}{found.virtualenv} {found.worktree}": found for found in leads_back.repointed(here.common_dir)}
+    notices.forget_key(session, *(key for key in notices.told_keys(session, prefix) if key not in current))
+    for key, found in current.items():
+        if notices.first(session, key):
+            notices.add_for_person(session, f"{found.problem}. {found.repair}")
