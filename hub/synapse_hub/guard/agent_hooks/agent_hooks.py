@@ -30,10 +30,10 @@ from synapse_hub.guard.claims.proposed_change import Action
 from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.dialects import dialect_of, short_denials
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, UnknownSender, decode, encode
+from synapse_hub.guard.guard import Guard
 from synapse_hub.guard.line_authors import git_settings, real_directories
 from synapse_hub.guard.line_authors.checkouts import CheckoutLookup
 from synapse_hub.guard.notices.news import News
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import delegates, terminals
 from synapse_hub.guard.transport import receipts
 from synapse_hub.guard.transport.hook_call import HookCall
@@ -75,7 +75,7 @@ class AgentHooks:
         self._log = guard_log
         self._displaced = DisplacedHooks(guard.sessions.env)
         self._first_visits = FirstVisits(guard.sessions)
-        self._keys = TypedKeys(guard, sessions)
+        self._keys = TypedKeys(guard.sessions, guard.work, sessions)
         self._yes = TypedYes(guard.sessions)
         self._waits = WaitCalls(guard.sessions)
         self._repeated = RepeatedHooks()
@@ -177,7 +177,7 @@ class AgentHooks:
         """``remarks``: lines for the person, as about a guard that this hook has installed."""
         event = run.event
         if event.is_in_copy:
-            copied_work.keep_writers(self._guard, run)
+            copied_work.keep_writers(self._guard.sessions, self._guard.work, run)
         if event.moment is Moment.PROMPT:
             self._news.before_turn(run)
         if event.moment is not Moment.BATCH_END:

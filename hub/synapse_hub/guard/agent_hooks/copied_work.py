@@ -7,21 +7,22 @@ from msgspec.structs import replace
 from synapse_git.agents.agent_names import session_of
 from synapse_git.history.storage.records import FileState
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 
-def keep_writers(guard: Guard, run: HookRun) -> None:
+def keep_writers(sessions: Sessions, work: WorkOwners, run: HookRun) -> None:
     """Call this at each hook in such a worktree. It acts at the first, before any tool. Raises: CheckoutError."""
     session, copy = session_of(run.agent), run.home
-    known = guard.sessions.get(session)
+    known = sessions.get(session)
     if not copy or not known or copy.root in known.made:
         return
     for root in known.places:
         source = run.checkouts.around(root)
         if source and source.common_dir == copy.common_dir and source.root != copy.root:
-            _copy_owners(guard.work.checkout(source), guard.work.checkout(copy))
-    guard.sessions.made(session, [copy.root])
+            _copy_owners(work.checkout(source), work.checkout(copy))
+    sessions.made(session, [copy.root])
 
 
 def _copy_owners(source: WatchedCheckout, copy: WatchedCheckout) -> None:

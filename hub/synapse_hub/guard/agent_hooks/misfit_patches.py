@@ -11,13 +11,15 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import patch_context
 from synapse_hub.guard.calls.intent.call_intent import Intent, input_digest
 from synapse_hub.guard.calls.intent.patch_hunks import PatchHunk
+from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import failed_edits
 from synapse_hub.guard.notices.others_edits import OthersEdits
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.notices import Notices
 
 
-def check_patch(guard: Guard, run: HookRun, intent: Intent) -> None:
+def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: HookRun, intent: Intent) -> None:
     """Stop a patch that cannot apply where another agent has edited. No hook would follow its failure.
 
     An exact repeat is not stopped, in case the tool matches more loosely than we expect.
@@ -29,14 +31,13 @@ def check_patch(guard: Guard, run: HookRun, intent: Intent) -> None:
     files = []
     for full_path, hunks in list(misfits.items())[: failed_edits.MAX_NAMED_FILES]:
         for here, _ in run.checkouts.locate([full_path]):
-            recorder = guard.work.checkout(here).recorder
-            inner_paths = guard.work.files(here, [full_path])
+            recorder = work.checkout(here).recorder
+            inner_paths = work.files(here, [full_path])
             for file in failed_edits.recent_edits(recorder, inner_paths, run.agent, within_s=math.inf):
-                if not file.is_deletion and guard.claims.lines.is_exclusive(run.agent, here, recorder, file.path):
+                if not file.is_deletion and claims.lines.is_exclusive(run.agent, here, recorder, file.path):
                     return  # the claim would refuse a corrected patch too
                 if _meets_agents_edit(file, hunks):
                     files.append(file)
-    notices = guard.sessions.notices
     if not files or not notices.first(run.agent, f"misfit {input_digest(run.event)}"):
         return
     quoted = "".join(hunk.old for hunks in misfits.values() for hunk in hunks)

@@ -49,6 +49,7 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent
+from synapse_hub.guard.guard import Guard
 from synapse_hub.guard.line_authors import sync_points
 from synapse_hub.guard.notices import (
     failed_edits,
@@ -65,7 +66,6 @@ from synapse_hub.guard.notices.briefing import Briefing
 from synapse_hub.guard.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.notices.line_notices import LineNotices
 from synapse_hub.guard.notices.moved_branches import BranchTips, MovedBranches
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
 
 # A call without an id that is announced again within this time runs twice. Later, it is another attempt.
@@ -114,11 +114,13 @@ class ToolCall:
         self.id = call_id
         self.began = time.time()
         self._stages = stages
-        self._guard = stages.guard
-        self._record = HistoryRecord(stages.guard.work.histories, agent, call_id, self._was_declined)
-        self._index_record = IndexRecord(stages.guard.work, agent, call_id)
-        self._consent = CallConsent(self._guard, stages.checks.answers, stages.claim_ends)
-        self._holders = AffectedHolders(self._guard)
+        self._guard = guard = stages.guard
+        self._record = HistoryRecord(guard.work.histories, agent, call_id, self._was_declined)
+        self._index_record = IndexRecord(guard.work, agent, call_id)
+        self._consent = CallConsent(
+            guard.services.hub, guard.checkouts, guard.sessions, stages.checks.answers, stages.claim_ends
+        )
+        self._holders = AffectedHolders(guard.checkouts, guard.sessions)
         # What `begin` remembers for `end` and `abandon`.
         self._intent: Intent | None = None
         self._edits: dict[str, AnnouncedEdit] = {}
@@ -175,7 +177,7 @@ class ToolCall:
                 self._begin_unsynced(run, places, intent, approval)
                 raise
             with suppress(CheckoutError):  # it only serves advice, and the checks must still run
-                misfit_patches.check_patch(self._guard, run, intent)
+                misfit_patches.check_patch(notices, self._guard.work, self._guard.claims, run, intent)
             allowed = self._admit(run, intent, approval, shared, synced_at)
             running = approval.conclude()  # refuses if a parallel call has used up the yes
             self._holders.expect(allowed.notices)
@@ -420,10 +422,10 @@ class ToolCall:
     @git.deadline(None)
     def _settle(self, run: HookRun, *, goes_on: bool = False) -> None:
         """The hook's deadline limits only its answer. What is not recorded here would count as the person's."""
-        stages, event = self._stages, run.event
+        stages, guard, event = self._stages, self._guard, run.event
         intent = self._intent if self._intent and event.command else without_command(event)
         edited = run.checkouts.locate(intent.edits)
-        jobs = self._snapshot.new_jobs(self._guard.sessions.pid_of(self.agent)) if self._snapshot else []
+        jobs = self._snapshot.new_jobs(guard.sessions.pid_of(self.agent)) if self._snapshot else []
         if event.background and self.processes:
             jobs += self.processes.alive()
         try:
@@ -434,28 +436,38 @@ class ToolCall:
             stages.edit_claims.give_back(self.agent, self._edits)
         else:
             for here, paths in edited:
-                self._guard.presence.wrote(self.agent, here, paths)
+                guard.presence.wrote(self.agent, here, paths)
         if self._snapshot:
-            credit = CallCredit(self._guard, stages.running, run, self.id, intent, self._snapshot)
+            credit = CallCredit(
+                guard.sessions,
+                guard.work,
+                guard.authorship,
+                guard.presence,
+                stages.running,
+                run,
+                self.id,
+                intent,
+                self._snapshot,
+            )
             credit.record(stages.stash.left_to_others(self))
         if not intent.is_edit and intent.may_write:
-            self._guard.sessions.memory.add_command(self.agent, self.began, time.time())
+            guard.sessions.memory.add_command(self.agent, self.began, time.time())
         stages.edit_claims.take_written(run, named, announced=intent.is_edit)
         agreed = [stake.holder for stake in stakes if stake.degree >= Degree.EDIT]
         for here in run.home_and(edited):
             stages.line_notices.after_call(self.agent, here, self.began, agreed)
         if own_resets.may_reset(intent):
             self._tell_of_own_resets()
-        moved_edits.tell_of_stashed(self._guard, self.agent, intent, self.began)
-        wrong_pops.report(self._guard, self.agent, intent, self.began)
+        moved_edits.tell_of_stashed(guard.sessions, guard.work.histories, self.agent, intent, self.began)
+        wrong_pops.report(guard.sessions.notices, guard.work.histories, self.agent, intent, self.began)
         for pull in self._pulls:
-            pull_reports.report(self._guard, run, pull)
-        large_builds.advise(self._guard, run)
+            pull_reports.report(guard.scene, run, pull)
+        large_builds.advise(guard.sessions.notices, guard.work, run)
         stages.briefing.after_call(run, intent.edits, named)
         stages.conflicts.note_writes(self.agent, [here for here, _ in run.checkouts.locate(named)])
         if intent.commits_or_pushes:
             stages.conflicts.tell_again(self.agent)
-            failed_pushes.explain(self._guard, run, intent)
+            failed_pushes.explain(guard.sessions, guard.scene, run, intent)
         if intent.discards and run.home:
             stages.claim_ends.clean_up(self.agent, run.home)
         may_still_run = goes_on or event.background or bool(jobs)
@@ -469,7 +481,7 @@ class ToolCall:
     def _explain_miss(self, run: HookRun, intent: Intent, *, may_still_run: bool) -> None:
         if run.event.command and intent.may_write and not may_still_run:
             with suppress(CheckoutError):  # it only serves advice
-                failed_edits.explain_command(self._guard, run, intent, self.began)
+                failed_edits.explain_command(self._guard.sessions.notices, self._guard.work, run, intent, self.began)
 
     def _forget_approved_worktrees(self) -> None:
         for here, worktrees in self._worktrees_when_asked.items():

@@ -22,7 +22,8 @@ from synapse_hub.guard.agent_hooks import attendance
 from synapse_hub.guard.agent_hooks.session_events import SessionEvents
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Dialect, Moment
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport import receipts
 
 _LESSON = "synapse-git: To take back this turn's edits, type just: undo"
@@ -38,10 +39,11 @@ _MAX_SESSIONS = 1000
 class TypedKeys:
     """The hub's part of `prompt_keys`."""
 
-    def __init__(self, guard: Guard, sessions: SessionEvents) -> None:
-        self._guard = guard
+    def __init__(self, sessions: Sessions, work: WorkOwners, events: SessionEvents) -> None:
+        self._events = events
+        self._work = work
         self._sessions = sessions
-        self._env = guard.sessions.env
+        self._env = sessions.env
         self._idle_since: dict[str, float] = {}
 
     def answer(self, run: HookRun, dialect: Dialect) -> str:
@@ -77,13 +79,13 @@ class TypedKeys:
         return lesson
 
     def _lesson(self, run: HookRun) -> str:
-        notices = self._guard.sessions.notices
+        notices = self._sessions.notices
         if not run.home or not settings.KEYS.is_on(run.home.settings) or notices.has_told(run.agent, _TAUGHT):
             return ""
         if run.event.error:  # the answer to that hook is not shown
             return ""
         with suppress(CheckoutError):
-            if attendance.is_attended(self._guard.sessions, run) and _has_edited(self._store(run.home), run.agent):
+            if attendance.is_attended(self._sessions, run) and _has_edited(self._store(run.home), run.agent):
                 receipts.current().on_delivery(lambda: notices.remember(run.agent, [_TAUGHT]))
                 return _LESSON
         return ""
@@ -94,12 +96,12 @@ class TypedKeys:
 
     def _tell_model(self, run: HookRun, dialect: Dialect) -> None:
         if dialect.keeps_blocked_prompts:
-            self._guard.sessions.notices.add(run.agent, _NOT_FOR_MODEL)
+            self._sessions.notices.add(run.agent, _NOT_FOR_MODEL)
 
     def _is_working(self, agent: str) -> bool:
         task = agent_tasks.of(self._env, agent)
         if task and task.working:
-            self._sessions.tend()  # the word often follows Esc, which only the transcript reports
+            self._events.tend()  # the word often follows Esc, which only the transcript reports
             task = agent_tasks.of(self._env, agent)
         return task is not None and task.working
 
@@ -108,7 +110,7 @@ class TypedKeys:
         if not dialect.hides_queue or run.agent not in self._idle_since:
             return False
         idle_s = time.monotonic() - self._idle_since[run.agent]
-        return idle_s < _QUEUE_DELAY_S and attendance.is_attended(self._guard.sessions, run)
+        return idle_s < _QUEUE_DELAY_S and attendance.is_attended(self._sessions, run)
 
     def _is_for_model(self, arguments: Sequence[str], agent: str, home: Checkout) -> bool:
         """May a bare word mean something that only the model can do, such as closing a ticket or trying again?"""
@@ -121,7 +123,7 @@ class TypedKeys:
 
     def _skips_a_turn(self, agent: str, home: Checkout) -> bool:
         """Is there a turn without edits after the one that bare `undo` would take?"""
-        watched = self._guard.work.checkout(home)
+        watched = self._work.checkout(home)
         with watched.locked():
             work = Work.of(watched.recorder)
             recorded = turns.of(work.store, agent)
@@ -135,7 +137,7 @@ class TypedKeys:
         return False
 
     def _store(self, home: Checkout) -> Store:
-        return self._guard.work.histories.of(home).store
+        return self._work.histories.of(home).store
 
 
 def _await_recording(store: Store) -> bool:

@@ -20,11 +20,11 @@ from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.git_hooks import line_owner_check, refusal_context, stray_check
 from synapse_hub.guard.git_hooks.inspection import NO_COMMIT, Inspection, Objector, Staged
 from synapse_hub.guard.git_hooks.line_owner_check import StagedLines
+from synapse_hub.guard.guard import Guard
 from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.line_authors.refused_sweeps import RefusedSweeps
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model.facts import Finding, GitChange, Question
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
@@ -71,9 +71,9 @@ class ChangeChecks:
         if strays := stray_check.find(hook, change, env):
             return Inspection(change, [Finding("this commit", strays)])
         staged = Staged(env["GIT_INDEX_FILE"], root, options=options, reverted=reverted)
-        if not self._guard.has_tool_hooks(author):
+        if not self._guard.sessions.has_tool_hooks(author):
             return self.inspect(hook, change, staged)
-        lines = StagedLines(self._guard, change, env)
+        lines = StagedLines(self._guard.scene(change.author, change.here), change, env)
         work, exempt_paths = lines.with_holds()
         staged = staged._replace(work=work, exempt_paths=exempt_paths, kept_out=line_owner_check.kept_out(work))
         inspection = self.inspect(hook, change, staged)
@@ -160,7 +160,7 @@ class ChangeChecks:
         return []
 
     def _about_persons_claims(self, hook: HookCall, change: ProposedChange) -> list[Finding]:
-        if not self._guard.has_tool_hooks(change.author):
+        if not self._guard.sessions.has_tool_hooks(change.author):
             return []
         here = change.here
         stakes = self._guard.claims.persons.questions(change.author.name, here, in_tree(change.changed.paths, here))

@@ -19,25 +19,27 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.git_hooks import running_commit
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.service.services import Services
 from synapse_hub.shell.model.effects import CommitOptions
 
 _MAX_NAMED_FILES = 5
 
 
 class EarlierWorkCheck:
-    def __init__(self, guard: Guard, guard_log: GuardLog) -> None:
-        self._guard = guard
+    def __init__(self, services: Services, sessions: Sessions, guard_log: GuardLog) -> None:
+        self._services = services
+        self._sessions = sessions
         self._log = guard_log
         # Several hooks of one Git process ask. Its override is logged once.
         self._overridden_pid = 0
 
     def check(self, hook: HookCall, author: Author, here: Checkout) -> list[str]:
         """Refuse a commit that has such work. There are no remarks. Raises: Denied, SynapseError."""
-        sessions = self._guard.sessions
+        sessions = self._sessions
         if not author.session or author.picks_writers or sessions.has_hooks(author.name):
             return []
         earlier = earlier_work.of(sessions.env, author.session)
@@ -68,7 +70,7 @@ class EarlierWorkCheck:
 
     def _unclaimed(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
         """By a claim the agent says that the work in a file is its own, such as that of its last run."""
-        state, now = self._guard.services.claims.state(), self._guard.services.hub.now()
+        state, now = self._services.claims.state(), self._services.hub.now()
         rest = dict(zip(changed_paths.in_tree(paths, here), paths, strict=True))
         trees = {tree_key("", here.tree()), tree_key(here.namespace(), "")}
         for claim in state.owned(agent, now):

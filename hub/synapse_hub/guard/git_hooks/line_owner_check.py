@@ -15,10 +15,11 @@ from synapse_hub.guard.git_hooks.inspection import Staged
 from synapse_hub.guard.rules.files import commit_lookups
 from synapse_hub.guard.rules.model.facts import Commit, Finding, StagedFile
 from synapse_hub.guard.rules.model.owners import PERSON
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.model.scene import Scene
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
 
 _MAX_NAMED_FILES = 3
@@ -27,12 +28,11 @@ _MAX_NAMED_FILES = 3
 class StagedLines:
     """The owners of the lines in one commit. ``env`` leads Git to its index."""
 
-    def __init__(self, guard: Guard, change: ProposedChange, env: Mapping[str, str]) -> None:
-        self._guard = guard
+    def __init__(self, scene: Scene, change: ProposedChange, env: Mapping[str, str]) -> None:
         self._change = change
         self._env = env
-        self._scene = guard.scene(change.author, change.here)
-        self._scene.partners = _partners(guard, change.author, change.here)
+        self._scene = scene
+        self._scene.partners = _partners(scene.sessions, change.author, change.here)
         self._work = commit_lookups.committed(self._scene, change.here, change.changed.paths, env)
 
     def with_holds(self) -> tuple[Commit, set[str]]:
@@ -41,7 +41,7 @@ class StagedLines:
         Such a claim says no more than that its holder has work in the file. Unless the table makes that final, it is
         judged as that work, so that an approval can lift it.
         """
-        scene, here, claims = self._scene, self._change.here, self._guard.claims
+        scene, here, claims = self._scene, self._change.here, self._scene.claims
         exempt_paths = self._shared_with_holders()
         if not claims.anybody_else(scene.author, here):
             return self._work, exempt_paths
@@ -59,7 +59,7 @@ class StagedLines:
     def _shared_with_holders(self) -> set[str]:
         """Return the held files in which the author or its partners have lines to commit, as claims spell them."""
         scene, here = self._scene, self._change.here
-        claims, recorder = self._guard.claims, self._guard.work.checkout(here).recorder
+        claims, recorder = scene.claims, scene.work.checkout(here).recorder
         own, members = [], (scene.agent, *scene.partners)
         for path in self._change.changed.paths:
             state = recorder.store.file(recorder.id, path)
@@ -105,9 +105,8 @@ def kept_out(work: Commit) -> list[str]:
     return list(dict.fromkeys(harm.item for harm in harms if not rights.allows(harm.holder.relation, harm.verb)))
 
 
-def _partners(guard: Guard, author: Author, here: Checkout) -> list[str]:
+def _partners(sessions: Sessions, author: Author, here: Checkout) -> list[str]:
     """Name the agents of a joint commit whose requests still stand, now that the project's hook has run."""
-    sessions = guard.sessions
     requests = sessions.waiters.commits.partners(here.root, author.name) if author.picks_writers else []
     return [request.agent for request in requests if not request.is_called_off(sessions.env)]
 

@@ -14,8 +14,9 @@ from synapse_git.repo import bases, commit_lists, git, mainlines, pushed_branche
 from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.remotes import RemoteBranch
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.sessions import authors
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
 
 # The push waits for this advice, and the hook must answer within its own deadline.
@@ -23,13 +24,13 @@ _DEADLINE_S = 1.5 * deadlines.FACTOR
 _MAX_REFS = 20
 
 
-def check(guard: Guard, call: HookCall) -> list[str]:
+def check(checkouts: Checkouts, sessions: Sessions, call: HookCall) -> list[str]:
     """Answer the hook ``pre-push``. It leaves a notice and returns no remark, since agents filter Git's output."""
-    here = guard.checkouts.of_git_hook(call)
-    author = authors.of_git_hook(call, here, guard.sessions.env)
-    if not guard.has_tool_hooks(author):
+    here = checkouts.of_git_hook(call)
+    author = authors.of_git_hook(call, here, sessions.env)
+    if not sessions.has_tool_hooks(author):
         return []
-    notices = guard.sessions.notices
+    notices = sessions.notices
     with suppress(CheckoutError), git.deadline(_DEADLINE_S):
         known = bases.read(here.common_dir)
         for _, new, ref, old in (line.rsplit(" ", 3) for line in call.lines.splitlines()[:_MAX_REFS]):

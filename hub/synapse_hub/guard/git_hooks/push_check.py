@@ -18,11 +18,11 @@ from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.git_hooks import running_command
 from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
+from synapse_hub.guard.guard import Guard
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.branches import forced_pushes, push_lookups, pushed_amends
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Fact, Finding
 from synapse_hub.guard.rules.model.owners import PERSON
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions import authors
 from synapse_hub.guard.sessions.authors import Author
@@ -85,7 +85,7 @@ class PushCheck:
 
     def _note_pusher(self, call: HookCall, here: Checkout) -> None:
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
-        if not self._guard.has_tool_hooks(author):
+        if not self._guard.sessions.has_tool_hooks(author):
             return
         self._guard.sessions.notices.remember(author.name, [PUSH_HAS_RUN])
         scene = self._guard.scene(author, here)
@@ -101,7 +101,7 @@ class PushCheck:
         A file stays if a holder has also changed it in the pushed commits, which ``span`` selects.
         Such a commit may be half of its work.
         """
-        if not self._guard.has_tool_hooks(author):
+        if not self._guard.sessions.has_tool_hooks(author):
             return paths
         self._after_commit.look(here)  # the same command line may have made the commits
         scene, harmless = self._guard.scene(author, here), set()
@@ -135,7 +135,7 @@ class PushCheck:
     def _check_forced(self, call: HookCall, here: Checkout) -> None:
         """Judge an agent's push by the remote's real branches, however it was typed. Raises: Denied."""
         author = authors.of_git_hook(call, here, self._guard.sessions.env)
-        if not self._guard.has_tool_hooks(author):
+        if not self._guard.sessions.has_tool_hooks(author):
             return
         self._after_commit.look(here)  # the same command line may have made the commits
         scene = self._guard.scene(author, here)

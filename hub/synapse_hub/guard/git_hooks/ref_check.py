@@ -13,10 +13,10 @@ from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.git_hooks import running_command
 from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
+from synapse_hub.guard.guard import Guard
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.branches import ref_lookups
 from synapse_hub.guard.rules.model.facts import Finding
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import authors
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.shell.git.git_words import GitWords, invocation
@@ -71,7 +71,7 @@ class RefCheck:
             return  # `checkout -B` has written the files already. What it drops is reported after the call.
         forced = [effect for effect in step.effects if isinstance(effect, MovesBranch)]
         author = authors.of_git_hook(call, here, self._guard.sessions.env) if forced else None
-        if not author or not self._guard.has_tool_hooks(author):
+        if not author or not self._guard.sessions.has_tool_hooks(author):
             return
         self._after_commit.look(here)
         scene = self._guard.scene(author, here)

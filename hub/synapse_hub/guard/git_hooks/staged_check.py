@@ -7,12 +7,13 @@ from collections.abc import Callable
 from synapse_git.repo import guard_settings, operations
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import Action
 from synapse_hub.guard.git_hooks import reset_check
 from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
 
 
@@ -21,13 +22,15 @@ class StagedCheck:
 
     def __init__(
         self,
-        guard: Guard,
+        sessions: Sessions,
+        claims: ClaimChecks,
         checks: ChangeChecks,
         after_commit: AfterCommit,
         guard_log: GuardLog,
         on_agents_commit: Callable[[str, int], None],
     ) -> None:
-        self._guard = guard
+        self._sessions = sessions
+        self._claims = claims
         self._checks = checks
         self._after_commit = after_commit
         self._log = guard_log
@@ -41,10 +44,10 @@ class StagedCheck:
         warnings += policy.warnings
         if unjoined := guard_settings.unjoined_team(here, policy):
             warnings.append(f"warning: {unjoined}")
-        if policy.unclaimed == "allow" and author.person and not self._guard.claims.anybody_else(author, here):
+        if policy.unclaimed == "allow" and author.person and not self._claims.anybody_else(author, here):
             self._after_commit.expect(here, author)
             return warnings
-        if self._guard.has_tool_hooks(author):
+        if self._sessions.has_tool_hooks(author):
             self._on_agents_commit(author.name, call.pid)
         action = Action.MERGE if operations.merged_heads(here.git_dir) else Action.COMMIT
         with self._log.refusals(author.name, here, action):

@@ -11,12 +11,12 @@ from synapse_hub.guard.git_hooks import running_commit
 from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model.facts import Finding, Place, StaleIndex
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.model.shown_contents import WorkSources
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
 
 
-def check(guard: Guard, hook: HookCall, author: Author, here: Checkout) -> list[str]:
+def check(sources: WorkSources, hook: HookCall, author: Author, here: Checkout) -> list[str]:
     """Compare the index with the commits that were made without it. There are no remarks. Raises: Denied."""
     env = proposed_change.index_env(hook, here)
     folder, name = os.path.split(env["GIT_INDEX_FILE"])
@@ -32,5 +32,5 @@ def check(guard: Guard, hook: HookCall, author: Author, here: Checkout) -> list[
     if git_operation.under_way(here.git_dir, "", hook.pid).name != "revert":
         place = Place(here.root, is_current=not running_commit.may_be_typed_elsewhere(hook))
         fact = StaleIndex(place, tuple(stale.behind), tuple(stale.staged))
-        enforcement.enforce(guard, author.name, [Finding("this commit", fact)])
+        enforcement.enforce(sources, author.name, [Finding("this commit", fact)])
     return []

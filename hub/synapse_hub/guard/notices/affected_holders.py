@@ -10,9 +10,10 @@ from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import refs
 from synapse_hub.guard.calls.checks import taken_work
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.rules.model.facts import SignalledProcesses
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording.holder_notices import ApprovedNotice, CarriedNotice, HolderNotice
+from synapse_hub.guard.sessions.registry import Sessions
 
 _APPROVED = "synapse-git: The user has approved this call. The idle agent will be told, so you need not tell it."
 
@@ -20,9 +21,9 @@ _APPROVED = "synapse-git: The user has approved this call. The idle agent will b
 class AffectedHolders:
     """Belongs to one `ToolCall`. Compares the state before the call with the state after it."""
 
-    def __init__(self, guard: Guard) -> None:
-        self._guard = guard
-        self._sessions = guard.sessions
+    def __init__(self, checkouts: Checkouts, sessions: Sessions) -> None:
+        self._checkouts = checkouts
+        self._sessions = sessions
         # Each with what tells whether it has come true, as that was before the call.
         self._carried: dict[CarriedNotice, object] = {}
         self._approved: list[tuple[ApprovedNotice, taken_work.FindTaken]] = []
@@ -35,7 +36,7 @@ class AffectedHolders:
                 self._carried[notice] = self._evidence(notice)
                 continue
             with suppress(CheckoutError):  # the question must still be asked
-                self._approved.append((notice, taken_work.watch(self._guard.checkouts, notice.finding.fact)))
+                self._approved.append((notice, taken_work.watch(self._checkouts, notice.finding.fact)))
 
     def tell_caller(self, call: RunningCall) -> None:
         """If the person has approved the call at a prompt, tell its agent that the idle holder will hear of it."""
@@ -69,5 +70,5 @@ class AffectedHolders:
             return list(map(os.path.lexists, notice.paths))
         if not notice.root or not os.path.lexists(f"{notice.root}/.git"):
             return None
-        here = self._guard.checkouts.at(notice.root)
+        here = self._checkouts.at(notice.root)
         return refs.head(here.git_dir), refs.stash(here.common_dir), refs.branch(here.git_dir)

@@ -18,8 +18,11 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import introduction, worktree_notices
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.service.services import Services
 
 # What a session hears of at its start.
 _MOST_OTHERS, _MOST_PATHS = 3, 3
@@ -31,17 +34,18 @@ class Briefing:
     Except for `others_at_work`, methods add to the agent's notices. They may raise `CheckoutError`.
     """
 
-    def __init__(self, guard: Guard) -> None:
-        self._guard = guard
-        self._services = guard.services
-        self._notices = guard.sessions.notices
-        self._work = guard.work
+    def __init__(self, services: Services, sessions: Sessions, work: WorkOwners, claims: ClaimChecks) -> None:
+        self._sessions = sessions
+        self._claims = claims
+        self._services = services
+        self._notices = sessions.notices
+        self._work = work
 
     def after_call(self, run: HookRun, edits: Sequence[str], named: Sequence[str]) -> None:
         """Brief the agent on where a call has worked. ``edits``, ``named``: absolute paths, changed and named."""
         for here, _ in run.checkouts.locate(edits):
             if here is not run.home:
-                introduction.give(self._guard, run, here)
+                introduction.give(self._sessions, self._work, self._claims, run, here)
                 self.worktrees(run, here)
         for here, _ in run.checkouts.locate(named):
             self._uncopied(run.agent, here, named)
@@ -50,7 +54,7 @@ class Briefing:
     def worktrees(self, run: HookRun, here: Checkout) -> None:
         """Say once what the worktree lacks, how far it is behind, and how to finish there."""
         self._environment(run.agent, here.outer)
-        worktree_notices.tell_of_base(self._guard, run, here)
+        worktree_notices.tell_of_base(self._sessions, run, here)
         worktree_notices.mention_land(self._notices, run.agent, here)
 
     def problems(self, agent: str, here: Checkout) -> None:
@@ -73,7 +77,7 @@ class Briefing:
             return []
         self._notices.say(agent, "", [*map(_key, claims)])
         heading = (
-            f"{introduction.address(self._guard, agent)} Others work in this checkout, and have claimed these files:"
+            f"{introduction.address(self._notices, agent)} Others work in this checkout, and have claimed these files:"
         )
         return [heading, *self._listing(agent, home, claims)]
 
@@ -92,7 +96,7 @@ class Briefing:
     def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
         """Without the person's, which only ask."""
         for claim in self._services.claims.in_worktree(home.tree()):
-            if not self._guard.sessions.is_held_for(agent, claim) and not self._guard.claims.persons.is_typed(claim):
+            if not self._sessions.is_held_for(agent, claim) and not self._claims.persons.is_typed(claim):
                 yield claim
 
     def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:
@@ -104,7 +108,7 @@ class Briefing:
         told = [f"  {_holding(claims, now, spelling)}" for claims in list(others.values())[:_MOST_OTHERS]]
         if len(others) > _MOST_OTHERS:
             told.append(f"  and {len(others) - _MOST_OTHERS} more: synapse-git status")
-        if self._guard.sessions.is_woken(agent):
+        if self._sessions.is_woken(agent):
             told.append(background_waits.TRY_IT)
         return told
 

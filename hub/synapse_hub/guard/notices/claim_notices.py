@@ -12,7 +12,9 @@ from synapse_hub.core import notices
 from synapse_hub.core.events import ForeignEditSeen
 from synapse_hub.core.messages import Message
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
+from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.service.services import Services
 
 _MAX_ENTRIES = 50
 
@@ -20,18 +22,20 @@ _MAX_ENTRIES = 50
 class ClaimNotices:
     """For the answer to one hook."""
 
-    def __init__(self, guard: Guard, run: HookRun) -> None:
-        self._guard = guard
+    def __init__(self, services: Services, notices: Notices, work: WorkOwners, run: HookRun) -> None:
+        self._services = services
+        self._notices = notices
+        self._work = work
         self._run = run
 
     def is_needless(self, message: Message) -> bool:
         """Is it a notice of this hub that is out of date, or repeats one of the guard's? Raises: CheckoutError."""
-        hub, sent = self._guard.services.hub, message.sent
+        hub, sent = self._services.hub, message.sent
         if not message.notice or sent.origin or not sent.to:
             return False
         if edit := notices.foreign_edit_of(hub.state, sent):
             return self._is_old_edit(edit, sent.to)
-        state = self._guard.services.claims.state()
+        state = self._services.claims.state()
         if notices.is_about_a_move(sent):
             claims = [claim for claim in state.owned(sent.to, hub.now()) if notices.is_about(sent, claim)]
             return all(self._is_as_left(claim.worktree, path) for claim in claims for path in claim.scope())
@@ -45,7 +49,7 @@ class ClaimNotices:
         recorder = self._recorder(edit.worktree)
         if recorder is None:
             return False
-        told, root = self._guard.sessions.notices, recorder.tree.root
+        told, root = self._notices, recorder.tree.root
         # The holder of a typed claim hears that it was breached, also if it knows which lines have changed.
         is_held_by_edits = bool(tasks) and all(ClaimKind.of(task) is ClaimKind.AUTOMATIC for task in tasks)
         for path in paths:
@@ -57,10 +61,10 @@ class ClaimNotices:
         return True
 
     def _recorder(self, worktree: str) -> Recorder | None:
-        home, work = self._run.home, self._guard.work
+        home, work = self._run.home, self._work
         if home and home.tree() == worktree:
             return work.checkout(home).recorder
-        if known := self._guard.services.hub.state.worktrees.get(worktree):
+        if known := self._services.hub.state.worktrees.get(worktree):
             with suppress(CheckoutError):
                 if there := self._run.checkouts.around(from_wire(known.root)):
                     return work.checkout(there).recorder
@@ -71,7 +75,7 @@ class ClaimNotices:
         run = self._run
         if not run.home or run.home.tree() != worktree:
             return False
-        recorder = self._guard.work.checkout(run.home).recorder
+        recorder = self._work.checkout(run.home).recorder
         state = recorder.store.file(recorder.id, path)
         entries = (stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES))
         last_own = next((entry for entry in entries if entry.writer.may_be(run.agent)), None)

@@ -10,16 +10,21 @@ from synapse_git.views import lost_commits
 from synapse_git.views.lost_commits import LostCommits
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import CommitsDropped
+from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.watch.histories import Histories
+from synapse_hub.writer import Hub
 
 
-def report(guard: Guard, here: Checkout, loss: LostCommits, *, since: float) -> None:
+def report(
+    hub: Hub, sessions: Sessions, histories: Histories, here: Checkout, loss: LostCommits, *, since: float
+) -> None:
     """``since``: when the call began, in Unix seconds. Raises: CheckoutError."""
-    if not lost_commits.record(guard.work.histories.of(here).store, loss, since=since):
+    if not lost_commits.record(histories.of(here).store, loss, since=since):
         return
     if not loss.approved:
-        _tell_agents(guard, loss)
+        _tell_agents(sessions, loss)
     event = WorkLost(
         at=0.0,
         agent=loss.agent,
@@ -34,11 +39,11 @@ def report(guard: Guard, here: Checkout, loss: LostCommits, *, since: float) -> 
         entry=0,
         approved=loss.approved,
     )
-    guard.services.hub.transact(RecordEvent(event))
+    hub.transact(RecordEvent(event))
 
 
-def report_unchecked(guard: Guard, agent: str, branch: str, tip: str) -> None:
-    guard.sessions.notices.add(
+def report_unchecked(notices: Notices, agent: str, branch: str, tip: str) -> None:
+    notices.add(
         agent,
         f"synapse-git: The branch {texts.said(branch)} changed during this call, and could not be checked for "
         f"dropped commits. To list them:  git log --oneline {tip[:12]} --not --all",
@@ -70,8 +75,7 @@ def _way_back(loss: LostCommits) -> str:
     return loss.way_back() if loss.target else loss.way_back(loss.root)
 
 
-def _tell_agents(guard: Guard, loss: LostCommits) -> None:
-    sessions = guard.sessions
+def _tell_agents(sessions: Sessions, loss: LostCommits) -> None:
     sessions.notices.post(loss.agent, CommitsDropped(loss, by_reader=True))
     for name in set(loss.owners) - {"", loss.agent}:
         sessions.notices.post(sessions.listener(name), CommitsDropped(loss, by_reader=False))

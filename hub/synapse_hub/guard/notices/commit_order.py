@@ -8,21 +8,24 @@ from synapse_git.changes.work.checkout_work import Work, by
 from synapse_git.client.commit_requests import CommitRequest
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
+from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.service.services import Services
 
 
-def tell(guard: Guard, agent: str, here: Checkout) -> None:
+def tell(services: Services, sessions: Sessions, work_owners: WorkOwners, agent: str, here: Checkout) -> None:
     """Add what is due to this hook's answer. Raises: CheckoutError."""
-    requests = guard.services.waiters.commits.in_checkout(here.root)
+    requests = services.waiters.commits.in_checkout(here.root)
     if not requests:
         return
-    work = Work.of(guard.work.checkout(here).recorder)
-    work.take_handed(guard.sessions.handed(agent))
+    work = Work.of(work_owners.checkout(here).recorder)
+    work.take_handed(sessions.handed(agent))
     own = requests.pop(agent, None)
     if own and not own.process:
-        _tell_of_own(guard, work, own, here)
+        _tell_of_own(services, sessions.notices, work_owners, work, own, here)
     for request in requests.values():
-        is_open = request.phase != "refused" and not request.result and not request.is_called_off(guard.sessions.env)
+        is_open = request.phase != "refused" and not request.result and not request.is_called_off(sessions.env)
         is_awaited = any(agent_names.related(agent, name) for name in request.waits_for)
         if not is_open or not is_awaited:
             continue
@@ -34,18 +37,20 @@ def tell(guard: Guard, agent: str, here: Checkout) -> None:
                 "If your task includes a commit, use `synapse-git commit` when you are ready."
             )
         key = f"commit of {request.agent} waits at {request.head}"
-        if text and not guard.sessions.notices.has_told(agent, key):
-            guard.sessions.notices.say(agent, f"synapse-git: {text}", [key])
+        if text and not sessions.notices.has_told(agent, key):
+            sessions.notices.say(agent, f"synapse-git: {text}", [key])
 
 
-def _tell_of_own(guard: Guard, work: Work, request: CommitRequest, here: Checkout) -> None:
+def _tell_of_own(
+    services: Services, notices: Notices, work_owners: WorkOwners, work: Work, request: CommitRequest, here: Checkout
+) -> None:
     """No command waits for this request, so the agent would not hear of it otherwise."""
     if request.result:
-        guard.sessions.notices.add(request.agent, f"synapse-git: {request.result.report}")
+        notices.add(request.agent, f"synapse-git: {request.result.report}")
     elif request.head == refs.head(here.git_dir):
         return
     else:
-        guard.work.checkout(here).sync()
+        work_owners.checkout(here).sync()
         file = work.file(repo_paths.from_wire(request.path))
         if file and any(map(by(*request.waits_for), file.owners)):
             return
@@ -53,8 +58,8 @@ def _tell_of_own(guard: Guard, work: Work, request: CommitRequest, here: Checkou
             whose = " and ".join(map(texts.said, request.waits_for))
             path = repo_paths.show(repo_paths.from_wire(request.path))
             text = f"The work of {whose} in {path} is no longer uncommitted, so your commit need not wait for it."
-            guard.sessions.notices.add(request.agent, f"synapse-git: {text}")
-    guard.services.waiters.commits.end(here.root, request.agent, {})
+            notices.add(request.agent, f"synapse-git: {text}")
+    services.waiters.commits.end(here.root, request.agent, {})
 
 
 def _about_uncertain_lines(work: Work, agent: str, request: CommitRequest) -> str:

@@ -22,9 +22,10 @@ from synapse_git.repo import base_distance, mainlines, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import excerpts
 from synapse_hub.guard.notices.conflict_quotes import ConflictQuotes
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.work_services.conflict_watch import ConflictWatch
 
 _KEY = "conflict "
@@ -46,9 +47,10 @@ class ConflictNotices:
     A commit or a push brings a reminder of one line. Methods may raise `CheckoutError`.
     """
 
-    def __init__(self, guard: Guard, watch: ConflictWatch) -> None:
-        self._guard = guard
-        self._notices = guard.sessions.notices
+    def __init__(self, sessions: Sessions, work: WorkOwners, watch: ConflictWatch) -> None:
+        self._sessions = sessions
+        self._work = work
+        self._notices = sessions.notices
         self._watch = watch
         # By agent: the roots of the worktrees in which it last wrote.
         self._places: dict[str, dict[str, None]] = {}
@@ -128,13 +130,13 @@ class ConflictNotices:
 
     def _is_own(self, agent: str, here: Checkout, item: Clash | Break, theirs: Party) -> bool:
         """A file concerns those who wrote to it. A committed one also concerns whoever commits or pushes here."""
-        recorder = self._guard.work.checkout(here).recorder
+        recorder = self._work.checkout(here).recorder
         path = from_wire(item.our_path if isinstance(item, Break) else item.path)
         state = recorder.store.file(recorder.id, path)
         if state and any(owner.may_be(agent) for owner in state.ownership.owners):
             return True
         # After a split it commits on the other side, although its session stays here.
-        works_there = bool(theirs.worktree) and self._guard.sessions.may_work(agent, from_wire(theirs.worktree))
+        works_there = bool(theirs.worktree) and self._sessions.may_work(agent, from_wire(theirs.worktree))
         if agent in self._publishing and state is None and (theirs.is_base or not works_there):
             return True
         for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES):
@@ -188,7 +190,7 @@ class ConflictNotices:
 
     def _landing_failed(self, agent: str, here: Checkout) -> bool:
         """Has the present commit failed to land during this agent's session?"""
-        session = self._guard.sessions.get(session_of(agent))
+        session = self._sessions.get(session_of(agent))
         if session is None:
             return False
         head = refs.head(here.git_dir)
@@ -208,7 +210,7 @@ class ConflictNotices:
             other += " on another machine"
             there = [f"{theirs.machine}/{name}" for name in theirs.agents] or [theirs.machine]
         elif theirs.worktree:
-            present = self._guard.sessions.present_in(from_wire(theirs.worktree))
+            present = self._sessions.present_in(from_wire(theirs.worktree))
             there = [name for name in present if not agent_names.related(name, agent)]
         if there:
             other += f" ({texts.few([texts.said(name, most=80) for name in there], 2)})"

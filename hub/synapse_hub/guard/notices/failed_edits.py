@@ -16,9 +16,10 @@ from synapse_git.history.storage.store import Stored
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import excerpts
 from synapse_hub.guard.notices.others_edits import OthersEdits
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.shell.files import programs
 from synapse_hub.shell.model.command import joined
 
@@ -28,27 +29,27 @@ MAX_NAMED_FILES = 20
 MAX_SHOWN_FILES = 3
 
 
-def explain_edit(guard: Guard, run: HookRun) -> None:
+def explain_edit(notices: Notices, work: WorkOwners, run: HookRun) -> None:
     """Tell the agent why its edit tool may have failed."""
     edited = run.event.edited_paths
     for here, _ in run.checkouts.locate(edited):
-        watched = guard.work.checkout(here)
-        paths = guard.work.files(here, edited)
+        watched = work.checkout(here)
+        paths = work.files(here, edited)
         watched.sync_files(paths)
-        _tell(guard, run, watched.recorder, recent_edits(watched.recorder, paths, run.agent))
+        _tell(notices, run, watched.recorder, recent_edits(watched.recorder, paths, run.agent))
 
 
-def explain_command(guard: Guard, run: HookRun, intent: Intent, began: float) -> None:
+def explain_command(notices: Notices, work: WorkOwners, run: HookRun, intent: Intent, began: float) -> None:
     """Tell the agent why a command has not changed a file that it was to edit. ``began``: in Unix seconds."""
     targets = _edited_by(intent)[:MAX_NAMED_FILES]
     for here, _ in run.checkouts.locate(targets):
-        recorder = guard.work.checkout(here).recorder
-        paths = [path for path in guard.work.files(here, targets) if not _has_written(recorder, path, run.agent, began)]
+        recorder = work.checkout(here).recorder
+        paths = [path for path in work.files(here, targets) if not _has_written(recorder, path, run.agent, began)]
         files = recent_edits(recorder, paths, run.agent)
         # `sed` and `replace` miss silently, a later command may hide the status, and Codex reports none.
         if not run.event.failed:
             files = [file for file in files if excerpts.missed_by(run.event.command, file.blocks(), file.lines)]
-        _tell(guard, run, recorder, files)
+        _tell(notices, run, recorder, files)
 
 
 def _edited_by(intent: Intent) -> list[str]:
@@ -90,10 +91,10 @@ def recent_edits(
     return files
 
 
-def _tell(guard: Guard, run: HookRun, recorder: Recorder, files: Sequence[OthersEdits]) -> None:
+def _tell(notices: Notices, run: HookRun, recorder: Recorder, files: Sequence[OthersEdits]) -> None:
     if not files:
         return
-    notices, shown = guard.sessions.notices, files[:MAX_SHOWN_FILES]
+    shown = files[:MAX_SHOWN_FILES]
     text = "\n".join(describe(shown, run.agent, run.event.command or str(run.event.arguments)))
     # Two hooks may report one failure. A miss at another place of the same file is news.
     text_key = f"miss {zlib.crc32(text.encode(errors='replace'))}"

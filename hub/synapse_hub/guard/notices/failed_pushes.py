@@ -16,16 +16,17 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.git_hooks.push_check import PUSH_HAS_RUN
 from synapse_hub.guard.notices import worktree_notices
-from synapse_hub.guard.rules.model.scene import Guard, Scene
+from synapse_hub.guard.rules.model.scene import NewScene, Scene
 from synapse_hub.guard.rules.wording import phrases
+from synapse_hub.guard.sessions.registry import Sessions
 
 
-def explain(guard: Guard, run: HookRun, intent: Intent) -> None:
+def explain(sessions: Sessions, new_scene: NewScene, run: HookRun, intent: Intent) -> None:
     """Leave a notice once for each commit that a call has tried to push in vain."""
     directories = {step.directory for step in intent.steps if step.name == "git push" and step.directory}
     has_landed = any(step.name == "synapse-git land" for step in intent.steps)
-    has_run = guard.sessions.notices.has_told(run.agent, PUSH_HAS_RUN)
-    guard.sessions.notices.forget_key(run.agent, PUSH_HAS_RUN)
+    has_run = sessions.notices.has_told(run.agent, PUSH_HAS_RUN)
+    sessions.notices.forget_key(run.agent, PUSH_HAS_RUN)
     for directory in () if intent.background else directories:
         with suppress(CheckoutError):  # it only serves advice
             here = run.checkouts.around(directory)
@@ -38,11 +39,11 @@ def explain(guard: Guard, run: HookRun, intent: Intent) -> None:
             may_lag = may_lag and (has_run or not here.guarded("pre-push"))
             if not (has_checks or may_lag) or not _is_unpushed(here):
                 continue
-            drafts = _describe_drafts(guard.scene(run.author, here), here) if has_checks else ""
-            update = worktree_notices.after_rejection(guard, run, here) if may_lag else ""
+            drafts = _describe_drafts(new_scene(run.author, here), here) if has_checks else ""
+            update = worktree_notices.after_rejection(sessions, run, here) if may_lag else ""
             text = drafts or update
-            if text and guard.sessions.notices.first(run.agent, f"failed push {refs.head(here.git_dir)}"):
-                guard.sessions.notices.add(run.agent, text)
+            if text and sessions.notices.first(run.agent, f"failed push {refs.head(here.git_dir)}"):
+                sessions.notices.add(run.agent, text)
 
 
 def _is_unpushed(here: Checkout) -> bool:

@@ -17,8 +17,11 @@ from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions import delegates
+from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport import receipts
 
 _KEY = "introduction"
@@ -50,29 +53,29 @@ Test and commit in one call:
 To pull: `git fetch -q && synapse-git land origin/BRANCH`."""
 
 
-def forget(guard: Guard, run: HookRun) -> None:
+def forget(notices: Notices, run: HookRun) -> None:
     """A session starts. If its context was cleared or compacted, it no longer knows the introduction."""
     if run.event.source in ("clear", "compact"):
-        guard.sessions.notices.forget_key(run.agent, _KEY)
+        notices.forget_key(run.agent, _KEY)
 
 
-def give(guard: Guard, run: HookRun, here: Checkout) -> None:
+def give(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> None:
     """Put the introduction into this hook's answer, unless it was delivered before. Raises: CheckoutError."""
-    if lines := _unheard(guard, run, here):
-        guard.sessions.notices.say(run.agent, "\n".join(lines), [_KEY])
+    if lines := _unheard(sessions, work, claims, run, here):
+        sessions.notices.say(run.agent, "\n".join(lines), [_KEY])
 
 
-def opening(guard: Guard, run: HookRun, here: Checkout) -> list[str]:
+def opening(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> list[str]:
     """As `give`, but return the lines with which the answer begins. Raises: CheckoutError."""
-    if lines := _unheard(guard, run, here):
-        receipts.current().on_delivery(partial(guard.sessions.notices.remember, run.agent, [_KEY]))
-        guard.sessions.notices.say(run.agent, "", [_KEY])
+    if lines := _unheard(sessions, work, claims, run, here):
+        receipts.current().on_delivery(partial(sessions.notices.remember, run.agent, [_KEY]))
+        sessions.notices.say(run.agent, "", [_KEY])
     return lines
 
 
-def address(guard: Guard, agent: str) -> str:
+def address(notices: Notices, agent: str) -> str:
     """Begin a notice about others. It has the agent's own name, unless the introduction has told that."""
-    if guard.sessions.notices.has_told(agent, _KEY):
+    if notices.has_told(agent, _KEY):
         return "synapse-git:"
     return f"synapse-git: You are {texts.said(agent)}."
 
@@ -83,23 +86,23 @@ def beside_others(upstream: str) -> str:
     return _BESIDE_OTHERS.format(steps=steps)
 
 
-def _unheard(guard: Guard, run: HookRun, here: Checkout) -> list[str]:
-    notices, agent = guard.sessions.notices, run.agent
+def _unheard(sessions: Sessions, work: WorkOwners, claims: ClaimChecks, run: HookRun, here: Checkout) -> list[str]:
+    notices, agent = sessions.notices, run.agent
     if run.event.subagent or notices.has_told(agent, _KEY) or not settings.BRIEF.is_on(here.settings):
         return []
-    lines = [_COMMANDS.format(agent=texts.said(agent)), *_left_overs(guard, agent, here)]
-    lines += _stopped_by_error(guard, agent, here)
-    lines += _own_tasks(guard, agent)
-    lines += delegates.rights(guard.sessions, agent)
+    lines = [_COMMANDS.format(agent=texts.said(agent)), *_left_overs(sessions, work, agent, here)]
+    lines += _stopped_by_error(sessions, agent, here)
+    lines += _own_tasks(sessions, claims, agent)
+    lines += delegates.rights(sessions, agent)
     return lines
 
 
-def _own_tasks(guard: Guard, agent: str) -> list[str]:
+def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]:
     """The agent's typed claims. After ``/clear`` or compaction it has forgotten them, and they keep others out."""
-    held = list(guard.claims.machine.owned(agent))
-    if (session := guard.sessions.get(agent)) and session.holder:
-        holder = guard.sessions.actors.name_of(session.holder) or session.holder
-        held += [claim for claim in guard.claims.machine.owned(holder) if guard.sessions.is_lent(agent, claim)]
+    held = list(claims.machine.owned(agent))
+    if (session := sessions.get(agent)) and session.holder:
+        holder = sessions.actors.name_of(session.holder) or session.holder
+        held += [claim for claim in claims.machine.owned(holder) if sessions.is_lent(agent, claim)]
     typed = [claim for claim in held if claim.kind is ClaimKind.TYPED]
     lines = []
     for claim in typed[:_MAX_TASKS]:
@@ -116,27 +119,27 @@ def _own_tasks(guard: Guard, agent: str) -> list[str]:
     return lines
 
 
-def _stopped_by_error(guard: Guard, agent: str, here: Checkout) -> list[str]:
+def _stopped_by_error(sessions: Sessions, agent: str, here: Checkout) -> list[str]:
     """Name the latest session here that an error has stopped. It may have left no files by which to find it."""
-    sessions = [session for session in guard.sessions.known() if here.outer.root in session.places]
-    for session in sorted(sessions, key=lambda session: session.written, reverse=True)[:_MAX_SESSIONS]:
-        task = agent_tasks.of(guard.sessions.env, session.name)
+    seen_here = [session for session in sessions.known() if here.outer.root in session.places]
+    for session in sorted(seen_here, key=lambda session: session.written, reverse=True)[:_MAX_SESSIONS]:
+        task = agent_tasks.of(sessions.env, session.name)
         if task and task.awaits_successor and session.name != agent:
             name = texts.shell(session.name)
             return [f"If asked to finish the task in which an error stopped {name}: `adopt {name} --take-over`."]
     return []
 
 
-def _left_overs(guard: Guard, agent: str, here: Checkout) -> list[str]:
-    recorder = guard.work.checkout(here).recorder
-    files, handed = defaultdict[str, list[str]](list), guard.sessions.handed(agent)
+def _left_overs(sessions: Sessions, work: WorkOwners, agent: str, here: Checkout) -> list[str]:
+    recorder = work.checkout(here).recorder
+    files, handed = defaultdict[str, list[str]](list), sessions.handed(agent)
     for path, state in sorted(recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items()):
         for name in names_of(handed.writers(state.ownership.owners)):
-            if guard.sessions.is_left_over([name], agent):
+            if sessions.is_left_over([name], agent):
                 files[name].append(repo_paths.show(path))
 
     def ended_at(name: str) -> float:
-        session = guard.sessions.get(name)
+        session = sessions.get(name)
         return session.written if session else 0.0
 
     newest_first = sorted(files, key=ended_at, reverse=True)

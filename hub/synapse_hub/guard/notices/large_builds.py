@@ -13,7 +13,8 @@ from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, directories_above
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
+from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.watch.watched_checkout import LARGE_BUILD_FILES
 
 _TOLD = "told of rebuildable"
@@ -21,19 +22,19 @@ _TOLD = "told of rebuildable"
 _LITERAL_PATTERN = re.compile(r"[\w./@][\w./@+-]*")
 
 
-def advise(guard: Guard, run: HookRun) -> None:
+def advise(notices: Notices, work: WorkOwners, run: HookRun) -> None:
     """Leave a notice if agents have filled an ignored directory that the person has not heard of."""
     if not (run.event.command and run.home and os.path.isdir(run.home.git_dir)):
         return
     with suppress(CheckoutError):  # the next call reports a broken history
-        watched = guard.work.checkout(run.home)
+        watched = work.checkout(run.home)
         if len(watched.built) < LARGE_BUILD_FILES:
             return
         pattern = _output_pattern(watched.recorder.tree, watched.built.copy())
         watched.built.clear()
         store = watched.recorder.store
         if _LITERAL_PATTERN.fullmatch(pattern) and not store.fact(_TOLD, pattern):
-            guard.sessions.notices.add_for_person(
+            notices.add_for_person(
                 session_of(run.agent),
                 f"Copying the ignored files in {pattern.lstrip('/')}/ into the edit history slows your agents down. "
                 "If a build can make them all again, leave them out:  "

@@ -27,8 +27,10 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import ForeignEditSeen, Holder
 from synapse_hub.guard.calls.checks.shared_files import other_live_agents
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.notice_kinds import Rewritten, TouchedUp
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.writer import Hub
 
 ONLY_TOGETHER = "The changes of both of you in that file can only be committed together."
 
@@ -41,11 +43,11 @@ _MAX_NAME_CHARACTERS = 40
 class LineNotices:
     """Tells agents when another has changed their uncommitted lines. Methods may raise `CheckoutError`."""
 
-    def __init__(self, guard: Guard) -> None:
-        self._hub = guard.services.hub
-        self._sessions = guard.sessions
-        self._notices = guard.sessions.notices
-        self._work = guard.work
+    def __init__(self, hub: Hub, sessions: Sessions, work: WorkOwners) -> None:
+        self._hub = hub
+        self._sessions = sessions
+        self._notices = sessions.notices
+        self._work = work
 
     def after_call(self, agent: str, here: Checkout, began: float, agreed: Collection[str]) -> None:
         """Notify the agents whose lines this call has changed.

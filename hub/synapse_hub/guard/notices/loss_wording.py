@@ -20,9 +20,10 @@ from synapse_git.history.storage.records import COMMIT_REWRITE
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.guard.notices import stash_wording
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 from synapse_hub.guard.sessions.notices import Worded
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.watch.histories import Histories
 
 _PUT_BACK = "It was put back at once"
 # The limits of the trial merges. For more files the command names a directory.
@@ -43,23 +44,23 @@ def rejection(files: str) -> str:
     )
 
 
-def word(guard: Guard, reader: str, notice: LinesLost) -> Worded:
+def word(sessions: Sessions, histories: Histories, reader: str, notice: LinesLost) -> Worded:
     """The text of ``notice``, '' if all of the work is back. Raises: CheckoutError."""
     if not location.exists(notice.history):
         return Worded("")
-    with _opened(guard, notice.history) as store:
+    with _opened(histories, notice.history) as store:
         if notice.view == "stashed" and notice.writer.agents:
-            return stash_wording.word(guard, reader, store, notice)
+            return stash_wording.word(sessions, reader, store, notice)
         loss = _as_it_stands(store, notice)
         if not loss.entries:
             return Worded("")
-        guard.sessions.notices.cover(reader, "loss", store, loss.root, loss.paths)
+        sessions.notices.cover(reader, "loss", store, loss.root, loss.paths)
         return Worded(f"synapse-git: {_text(store, notice, loss)}")
 
 
 @contextmanager
-def _opened(guard: Guard, folder: str) -> Iterator[Store]:
-    for history in guard.work.histories.running():
+def _opened(histories: Histories, folder: str) -> Iterator[Store]:
+    for history in histories.running():
         if history.store.folder == folder:
             yield history.store
             return

@@ -32,10 +32,13 @@ from synapse_hub.guard.line_authors import branch_logs
 from synapse_hub.guard.notices import commit_loss_reports
 from synapse_hub.guard.rules.head import commit_owners
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import Guard, Scene
+from synapse_hub.guard.rules.model.scene import NewScene, Scene
 from synapse_hub.guard.rules.wording import shown_ids
 from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.shell.model.effects import EndsPullRequest
+from synapse_hub.watch.histories import Histories
+from synapse_hub.writer import Hub
 
 _MAX_REMEMBERED_CALLS = 100
 _MAX_SUBJECT_CHARACTERS = 60
@@ -78,8 +81,11 @@ class _Move(NamedTuple):
 
 
 class MovedBranches:
-    def __init__(self, guard: Guard) -> None:
-        self._guard = guard
+    def __init__(self, hub: Hub, sessions: Sessions, histories: Histories, new_scene: NewScene) -> None:
+        self._hub = hub
+        self._sessions = sessions
+        self._histories = histories
+        self._new_scene = new_scene
         self._calls = deque[BranchTips](maxlen=_MAX_REMEMBERED_CALLS)
 
     def before(self, places: Sequence[Checkout], intent: Intent, call: RunningCall) -> list[BranchTips]:
@@ -115,12 +121,12 @@ class MovedBranches:
             if tips.get(branch) == tip:
                 continue
             try:
-                self._check(self._guard.scene(author, home), before, branch, tips)
+                self._check(self._new_scene(author, home), before, branch, tips)
             except CheckoutError as error:
                 log.warning("the move of %s in %s was not checked: %s", branch, home.root, error)
-                commit_loss_reports.report_unchecked(self._guard, author.name, branch, tip)
+                commit_loss_reports.report_unchecked(self._sessions.notices, author.name, branch, tip)
         if before.tags:
-            self._check_tags(self._guard.scene(author, home), before, tips)
+            self._check_tags(self._new_scene(author, home), before, tips)
 
     def _check_tags(self, scene: Scene, before: BranchTips, tips: Mapping[str, str]) -> None:
         """Report each deleted or replaced tag that was the last ref with somebody else's work."""
@@ -144,12 +150,12 @@ class MovedBranches:
                 lost[commit] = others
         if lost:
             loss = _loss(scene.agent, home, move, lost, approved=self._were_shown(before, lost))
-            commit_loss_reports.report(self._guard, home, loss, since=before.began)
+            commit_loss_reports.report(self._hub, self._sessions, self._histories, home, loss, since=before.began)
 
     def _moved_during_dialog(self, author: Author, before: BranchTips, tips: Mapping[str, str]) -> dict[str, str]:
         """The tips that others have committed since the question. The call has run from those."""
         home, moved = before.home, {}
-        scene, current = self._guard.scene(author, home), refs.branch(home.git_dir)
+        scene, current = self._new_scene(author, home), refs.branch(home.git_dir)
         for branch, tip in before.tips.items():
             # A reset of HEAD by one commit may have brought its branch back to the old tip.
             if tips.get(branch) == tip and branch != current:
@@ -190,14 +196,14 @@ class MovedBranches:
             lost = {commit: victims[commit.id] for commit in gone if commit.id in victims}
             if lost:
                 loss = _loss(scene.agent, here, move, lost, approved=is_typed and self._were_shown(before, lost))
-                commit_loss_reports.report(self._guard, here, loss, since=before.began)
+                commit_loss_reports.report(self._hub, self._sessions, self._histories, here, loss, since=before.began)
                 return
 
     def _were_shown(self, before: BranchTips, lost: Iterable[Commit]) -> bool:
         """Has the person approved dropping each of these commits, and has no holder worked since?"""
         shown: set[str] = set()
         for stake in before.stakes:
-            if stake.topic is Topic.BRANCH and not consent.has_worked_since(self._guard.sessions.env, stake):
+            if stake.topic is Topic.BRANCH and not consent.has_worked_since(self._sessions.env, stake):
                 shown.update(map(shown_ids.commit_in, stake.ids))
         return shown.issuperset(commit.id for commit in lost)
 

@@ -19,39 +19,42 @@ from synapse_git.views.stashed_work import LeftWork, Whereabouts
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.line_authors import prompts
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
+from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.shell.model.effects import Discards, TakesStash
+from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 
-def tell_of_stashed(guard: Guard, agent: str, intent: Intent, began: float) -> None:
+def tell_of_stashed(sessions: Sessions, histories: Histories, agent: str, intent: Intent, began: float) -> None:
     """Tell the caller and the holders of others' work that a call has stashed and not brought back.
 
     ``began``: the call's start, in Unix seconds. Any command counts, since a setting or a script can stash too.
     """
     if intent.is_edit or not intent.may_write:
         return
-    for history in guard.work.histories.running():
+    for history in histories.running():
         with suppress(CheckoutError):  # the next call there reports a broken history
-            for left in _left_by_call(guard, history, agent, began):
-                _tell_holders(guard, history, left)
+            for left in _left_by_call(sessions, history, agent, began):
+                _tell_holders(sessions, history, left)
                 is_meant = left.whereabouts is Whereabouts.STASH and _only_puts_aside(intent)
                 if not is_meant and (text := _for_caller(history.common_dir, left, began)):
-                    guard.sessions.notices.add(agent, text)
+                    sessions.notices.add(agent, text)
 
 
-def _left_by_call(guard: Guard, history: RepositoryHistory, agent: str, began: float) -> list[LeftWork]:
+def _left_by_call(sessions: Sessions, history: RepositoryHistory, agent: str, began: float) -> list[LeftWork]:
     """Find what the call has left, and earlier autostashes that have gone to the stash list, as by ``--quit``."""
-    notices = guard.sessions.notices
+    notices = sessions.notices
     prefix = f"left autostash {history.common_dir} "
     were_open = set(notices.told_keys(agent, prefix))
     if not were_open and not _has_moved_lines(history.store, agent, began):
         return []
     found = []
     still_open = set()
-    for left in stashed_work.find(history.store, guard.sessions.actors, history.common_dir):
+    for left in stashed_work.find(history.store, sessions.actors, history.common_dir):
         if not left.last.writer.may_be(agent):
             continue
         key = prefix + left.last.stash
@@ -83,9 +86,8 @@ def _only_puts_aside(intent: Intent) -> bool:
     return pushes
 
 
-def _tell_holders(guard: Guard, history: RepositoryHistory, left: LeftWork) -> None:
+def _tell_holders(sessions: Sessions, history: RepositoryHistory, left: LeftWork) -> None:
     """Queue a notice for each live agent whose work it is. `stash_wording` leaves out what it has heard."""
-    sessions = guard.sessions
     for holder in filter(None, left.holders):
         if not sessions.is_live_since(holder, left.last.at):
             continue
@@ -126,11 +128,11 @@ def _whose(holder: str) -> str:
     return f"{texts.said(holder)}'s" if holder else "the user's"
 
 
-def other_branch(guard: Guard, run: HookRun) -> str:
+def other_branch(notices: Notices, work: WorkOwners, run: HookRun) -> str:
     """One line for the person if their edits are on another branch than at the prompt, else ''."""
     if run.home is None:
         return ""
-    recorder = guard.work.checkout(run.home).recorder
+    recorder = work.checkout(run.home).recorder
     prompt = prompts.of_turn(recorder.store, run.agent)
     if prompt is None or prompt.worktree != recorder.id:
         return ""
@@ -144,7 +146,7 @@ def other_branch(guard: Guard, run: HookRun) -> str:
     if not edited:
         return ""
     # An agent may stop several times after one prompt, as when the person runs a `!` command.
-    if not guard.sessions.notices.first(run.agent, f"moved to {texts.said(now)} after {prompt.at}"):
+    if not notices.first(run.agent, f"moved to {texts.said(now)} after {prompt.at}"):
         return ""
     return (
         f"The checkout has moved from {_named(before)} to {_named(now)}, "

@@ -15,11 +15,11 @@ from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import FileSet, Stored
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.line_authors.work_owners import changed_lately
+from synapse_hub.guard.line_authors.authorship import Authorship
+from synapse_hub.guard.line_authors.work_owners import WorkOwners, changed_lately
 from synapse_hub.guard.losses import rejections
 from synapse_hub.guard.notices import introduction, loss_wording, neighbour_requests
 from synapse_hub.guard.notices.changed_files import ChangedFiles
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_files import Bookmark
 from synapse_hub.guard.sessions.registry import Sessions
 
@@ -46,10 +46,10 @@ class NeighbourNews(NamedTuple):
 class Neighbours:
     """Introduces agents to each other. The cost of `news` depends on the changes since the agent's bookmark."""
 
-    def __init__(self, guard: Guard) -> None:
-        self._guard = guard
-        self._sessions = guard.sessions
-        self._work = guard.work
+    def __init__(self, sessions: Sessions, work: WorkOwners, authorship: Authorship) -> None:
+        self._authorship = authorship
+        self._sessions = sessions
+        self._work = work
 
     def news(self, agent: str, here: Checkout, *, after_commit: bool = False) -> NeighbourNews:
         """What ``agent`` has not heard yet of the others in ``here``. Raises: CheckoutError.
@@ -110,14 +110,14 @@ class Neighbours:
             rows.append(f"and {more} more: synapse-git status")
         if edited := _edited_by_the_person(self._work.checkout(here).recorder):
             rows.append(f"the user has edited {_few(edited)}")
-        heading = f"{introduction.address(self._guard, agent)} Others work in this checkout too:"
+        heading = f"{introduction.address(self._sessions.notices, agent)} Others work in this checkout too:"
         return [heading, *(f"  {row}" for row in rows), introduction.beside_others(neighbour_requests.upstream(here))]
 
     def _describe(self, agent: str, other: str, here: Checkout, paths: Sequence[str], *, is_known: bool) -> str:
         # Subagents of one session have the same task.
         has_other_task = session_of(other) != session_of(agent)
         known = agent_tasks.of(self._sessions.env, other) if has_other_task and not is_known else None
-        request = neighbour_requests.quote(self._guard, agent, other, here) if known else ""
+        request = neighbour_requests.quote(self._sessions, self._authorship, agent, other, here) if known else ""
         task = f' (its task: "{request}")' if request else ""
         state = f"has uncommitted changes in {_few(paths)}" if paths else "has no uncommitted changes yet"
         if paths and session_of(other) != session_of(agent) and not self._sessions.is_live(session_of(other)):

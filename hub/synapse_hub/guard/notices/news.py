@@ -13,6 +13,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.claims import after_undo
 from synapse_hub.guard.dialects.agent_event import Dialect, Moment
+from synapse_hub.guard.guard import Guard
 from synapse_hub.guard.line_authors import prompts, sync_points
 from synapse_hub.guard.losses import stale_writes
 from synapse_hub.guard.losses.loss_reports import LossReports
@@ -32,7 +33,6 @@ from synapse_hub.guard.notices.claim_notices import ClaimNotices
 from synapse_hub.guard.notices.conflict_notices import ConflictNotices
 from synapse_hub.guard.notices.neighbours import Neighbours
 from synapse_hub.guard.notices.whereabouts import Whereabouts
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import mail_delivery, tokens
 from synapse_hub.guard.transport import receipts
 
@@ -50,9 +50,9 @@ class News:
         self._guard = guard
         self._briefing = briefing
         self._conflicts = conflicts
-        self._neighbours = Neighbours(guard)
-        self._word = partial(wording.word, guard)
-        self.whereabouts = Whereabouts(guard, self._word)
+        self._neighbours = Neighbours(guard.sessions, guard.work, guard.authorship)
+        self._word = partial(wording.word, guard.services, guard.checkouts, guard.sessions, guard.work)
+        self.whereabouts = Whereabouts(guard.services, guard.sessions.notices, guard.work, self._word)
         self._reports = reports
         self._publisher = publisher
         # Sessions that have started. Some programs pass nothing on to the model before its first tool.
@@ -95,7 +95,7 @@ class News:
         else:
             is_due = event.moment is Moment.AFTER and bool(_SWITCH.search(event.command))
         with suppress(CheckoutError):
-            if is_due and (line := moved_edits.other_branch(self._guard, run)):
+            if is_due and (line := moved_edits.other_branch(self._guard.sessions.notices, self._guard.work, run)):
                 return [line]
         return []
 
@@ -104,8 +104,8 @@ class News:
         if run.event.moment is Moment.START:
             if run.home:
                 self._guard.presence.enter(run.agent, run.home)
-            introduction.forget(self._guard, run)
-            worktree_notices.forget(self._guard, run)
+            introduction.forget(self._guard.sessions.notices, run)
+            worktree_notices.forget(self._guard.sessions.notices, run)
             self._not_greeted[run.agent] = None
             trim(self._not_greeted, _MAX_SESSIONS)
             if not dialect.reads_at_start:
@@ -118,24 +118,25 @@ class News:
         return self._collect(run) if run.event.moment in (Moment.START, Moment.AFTER, Moment.BATCH_END) else []
 
     def _collect(self, run: HookRun) -> list[str]:
-        event, notices = run.event, self._guard.sessions.notices
+        guard, event = self._guard, run.event
+        notices = guard.sessions.notices
         notices.begin_answer(run.agent)
-        lines = introduction.opening(self._guard, run, run.home) if run.home else []
+        lines = introduction.opening(guard.sessions, guard.work, guard.claims, run, run.home) if run.home else []
         if run.agent in self._not_greeted:
             lines += self._greeting(run)
         self._look_around(run)
         if event.failed and event.edits and not event.command:
-            failed_edits.explain_edit(self._guard, run)
+            failed_edits.explain_edit(notices, guard.work, run)
         if run.home and event.moment is not Moment.START:
             neighbours = self._neighbours.news(run.agent, run.home, after_commit="synapse-git commit" in event.command)
             if neighbours.has_company:  # "You may edit the same files" does not hold for claimed ones
                 self._briefing.new_claims(run.agent, run.home)
             lines += neighbours.lines
-            neighbour_requests.tell_of_new(self._guard, run.agent, run.home)
+            neighbour_requests.tell_of_new(guard.sessions, guard.authorship, run.agent, run.home)
         room = tokens.MAX_PER_ANSWER - tokens.count(_EDIT_WAS_MADE)
         # A session that is resumed may have the comments in its prompt, so they wait until that is known.
         if event.moment is not Moment.START and not event.subagent:
-            lines += self._guard.sessions.comments.fitting(run.agent, room - tokens.count(*lines))
+            lines += guard.sessions.comments.fitting(run.agent, room - tokens.count(*lines))
         lines += notices.fitting(run.agent, room - tokens.count(*lines), partial(self._word, run.agent))
         lines += self._messages(run, room - tokens.count(*lines))
         # Otherwise a model takes the notice for a refusal, and repeats the edit.
@@ -146,7 +147,7 @@ class News:
         """What a session hears first, also after its context was cleared or compacted."""
         self._not_greeted.pop(run.agent, None)
         self._guard.sessions.notices.forget_bookmarks(run.agent)
-        neighbour_requests.forget(self._guard, run.agent)
+        neighbour_requests.forget(self._guard.sessions.notices, run.agent)
         if not run.home:
             return []
         self.whereabouts.resume(run, run.home)
@@ -166,8 +167,8 @@ class News:
             stale_writes.tell(work.histories.of(home).store, self._guard.sessions.notices, run.agent, home.root)
             self._guard.presence.note_home(run.agent, home)
             self.whereabouts.check(run, home)
-            pull_reports.tell_of_open_merge(self._guard, run, home)
-            commit_order.tell(self._guard, run.agent, home)
+            pull_reports.tell_of_open_merge(self._guard.sessions.notices, self._guard.scene, run, home)
+            commit_order.tell(self._guard.services, self._guard.sessions, self._guard.work, run.agent, home)
             self._briefing.worktrees(run, home)
             self._briefing.problems(run.agent, home)
         self._conflicts.tell(run)
@@ -175,7 +176,7 @@ class News:
     def _messages(self, run: HookRun, room: int) -> list[str]:
         """A session also gets the answers that come too late for its subagents. ``room``: in tokens."""
         services, sessions, agent = self._guard.services, self._guard.sessions, run.agent
-        is_needless = ClaimNotices(self._guard, run).is_needless
+        is_needless = ClaimNotices(services, sessions.notices, self._guard.work, run).is_needless
         boxes = services.hub.state.mail.boxes
         finished = [name for name in boxes if agent_names.acts_for(agent, name) and not sessions.get(name)]
         session = sessions.get(agent)

@@ -15,16 +15,17 @@ from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
 from synapse_hub.guard.line_authors.git_operation import open_merges
 from synapse_hub.guard.rules.branches import pull_lookups
 from synapse_hub.guard.rules.model.owners import OWN
-from synapse_hub.guard.rules.model.scene import Guard, Scene
+from synapse_hub.guard.rules.model.scene import NewScene, Scene
 from synapse_hub.guard.rules.wording import advice, phrases
+from synapse_hub.guard.sessions.notices import Notices
 
 
-def report(guard: Guard, run: HookRun, pull: WatchedPull) -> None:
+def report(new_scene: NewScene, run: HookRun, pull: WatchedPull) -> None:
     """Tell the agents concerned if the pull has changed a claimed file or a lock file, or has failed."""
     if not os.path.isdir(pull.here.git_dir) or open_merges(pull.here.git_dir):
         return
     with suppress(CheckoutError):  # the next call reports a broken history
-        scene = guard.scene(run.author, pull.here)
+        scene = new_scene(run.author, pull.here)
         changed = pull_lookups.changed_files(pull.here, pull.head, "HEAD") if pull.head else frozenset()
         _report_claimed(scene, pull, changed)
         if note := lock_files.note_after_pull(pull.here.root, changed):
@@ -32,17 +33,16 @@ def report(guard: Guard, run: HookRun, pull: WatchedPull) -> None:
         _report_failure(scene, pull)
 
 
-def tell_of_open_merge(guard: Guard, run: HookRun, here: Checkout) -> None:
+def tell_of_open_merge(notices: Notices, new_scene: NewScene, run: HookRun, here: Checkout) -> None:
     """Say once that an agent's merge or pick keeps other agents from committing. Raises: CheckoutError.
 
     Each hook looks afresh, so nobody hears of a merge that is over.
     """
-    notices = guard.sessions.notices
     for merge, verb in open_merges(here.git_dir).items():
         key = f"open merge {merge}"
         if notices.has_told(run.agent, key):
             continue
-        scene = guard.scene(run.author, here)
+        scene = new_scene(run.author, here)
         maker = scene.maker(here, "rebase", merge)
         others = scene.at_work(here).agents if maker == OWN else ()
         if not others and not maker.is_live:

@@ -6,22 +6,21 @@ from synapse_git.history.storage import versions
 from synapse_git.history.storage.store import Store
 from synapse_git.views import stashed_work
 from synapse_git.views.stashed_work import LeftFile, LeftWork, Whereabouts
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import phrases
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 from synapse_hub.guard.sessions.notices import Worded
+from synapse_hub.guard.sessions.registry import Sessions
 
 
-def word(guard: Guard, reader: str, store: Store, notice: LinesLost) -> Worded:
+def word(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> Worded:
     """Say where the reader's work is now, as far as it has not heard that. Raises: CheckoutError.
 
     One call can cause several notices. They all get the same text, which is delivered once.
     """
-    sessions = guard.sessions
     lines: list[str] = []
     keys: list[str] = []
     for work in stashed_work.find(store, sessions.actors, notice.common_dir):
-        news = [file for file in work.files if _is_news(guard, reader, store, work, file)]
+        news = [file for file in work.files if _is_news(sessions, reader, store, work, file)]
         left = work._replace(files=news)
         if news and (text := _text(notice.common_dir, left)):
             lines.append(text)
@@ -30,8 +29,7 @@ def word(guard: Guard, reader: str, store: Store, notice: LinesLost) -> Worded:
     return Worded("\n".join(lines), keys)
 
 
-def _is_news(guard: Guard, reader: str, store: Store, work: LeftWork, file: LeftFile) -> bool:
-    sessions = guard.sessions
+def _is_news(sessions: Sessions, reader: str, store: Store, work: LeftWork, file: LeftFile) -> bool:
     if reader not in map(sessions.listener, filter(None, file.holders)):
         return False
     if sessions.notices.has_told(reader, work.key_of(file)):

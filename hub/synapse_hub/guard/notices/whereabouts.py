@@ -22,10 +22,11 @@ from synapse_hub.guard.calls.intent.call_intent import read_intent
 from synapse_hub.guard.claims import move_notices
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.line_authors.git_operation import rebase_key
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.rules.commands import own_commands, resolve
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Notice
-from synapse_hub.guard.sessions.notices import Worded
+from synapse_hub.guard.sessions.notices import Notices, Worded
+from synapse_hub.service.services import Services
 from synapse_hub.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
 from synapse_hub.shell.parser import TooComplex
 
@@ -44,10 +45,13 @@ class Whereabouts:
     ``word`` returns what a notice tells an agent now.
     """
 
-    def __init__(self, guard: Guard, word: Callable[[str, Notice], Worded]) -> None:
+    def __init__(
+        self, services: Services, notices: Notices, work: WorkOwners, word: Callable[[str, Notice], Worded]
+    ) -> None:
         self._word = word
-        self._guard = guard
-        self._notices = guard.sessions.notices
+        self._services = services
+        self._work = work
+        self._notices = notices
         # By session id and checkout: the branch that this hub has last stored.
         self._stored: dict[tuple[str, str], str] = {}
 
@@ -56,7 +60,7 @@ class Whereabouts:
         if not run.event.session or run.event.subagent:
             return
         self._stored.pop((run.event.session, here.root), None)  # storing it again puts off its expiry
-        recorder = self._guard.work.checkout(here).recorder
+        recorder = self._work.checkout(here).recorder
         if before := recorder.store.fact(_KIND, f"{recorder.id} {run.event.session}"):
             self._notices.set_branch(run.agent, here.root, os.fsdecode(before))
 
@@ -118,7 +122,7 @@ class Whereabouts:
         """Queue a notice if somebody else has switched or renamed the branch that the agent knows in ``here``."""
         before, branch = self._notices.branch(run.agent, here.root), checkout.branch(here.git_dir)
         # A rebase, a bisection and a landing detach HEAD only for a while.
-        if before == branch or rebase_key(here.git_dir) or move_notices.is_landing(self._guard.services, here):
+        if before == branch or rebase_key(here.git_dir) or move_notices.is_landing(self._services, here):
             return
         is_own_switch = run.event.moment is Moment.AFTER and here.root in _switched_roots(run)
         # A notice that waits already has the branch that the agent knows.
@@ -145,7 +149,7 @@ class Whereabouts:
     def _store(self, session: str, here: Checkout, branch: str) -> None:
         if self._stored.get((session, here.root)) == branch:
             return
-        recorder = self._guard.work.checkout(here).recorder
+        recorder = self._work.checkout(here).recorder
         recorder.store.put_fact(_KIND, f"{recorder.id} {session}", os.fsencode(branch))
         self._stored[session, here.root] = branch
         trim(self._stored, _MAX_STORED)

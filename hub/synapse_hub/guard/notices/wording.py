@@ -18,55 +18,62 @@ from synapse_git.history.storage.store import Stored
 from synapse_git.repo import checkout, commit_lists, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims import after_undo, move_notices
+from synapse_hub.guard.line_authors.checkouts import Checkouts
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import commit_loss_reports, line_notices, loss_wording
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions import notice_kinds as kinds
 from synapse_hub.guard.sessions.notices import Worded
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.service.services import Services
 
 _MAX_UNDONE_FILES = 10
 _MAX_NAMED_SWAPS = 3
 
 
-def word(guard: Guard, reader: str, notice: kinds.Notice) -> Worded:
+def word(
+    services: Services, checkouts: Checkouts, sessions: Sessions, work: WorkOwners, reader: str, notice: kinds.Notice
+) -> Worded:
     """What ``reader`` is told now. The text is empty if the notice no longer holds. Raises: SynapseError, OSError."""
     match notice:
         case kinds.Remark():
             return Worded(notice.text)
         case kinds.LinesLost():
-            return loss_wording.word(guard, reader, notice)
+            return loss_wording.word(sessions, work.histories, reader, notice)
         case kinds.CommitsDropped():
             return Worded(commit_loss_reports.word(notice))
         case _ if os.path.lexists(f"{notice.root}/.git"):
-            return _in_checkout(guard, guard.checkouts.at(notice.root), notice)
+            return _in_checkout(services, sessions, work, checkouts.at(notice.root), notice)
         case _:
             return Worded("")
 
 
-def _in_checkout(guard: Guard, here: Checkout, notice: kinds.InCheckout) -> Worded:
+def _in_checkout(
+    services: Services, sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.InCheckout
+) -> Worded:
     match notice:
         case kinds.Undone():
-            return _undone(guard, here, notice)
+            return _undone(work, here, notice)
         case kinds.UndoReversed():
-            return _undo_reversed(guard, here, notice)
+            return _undo_reversed(sessions, work, here, notice)
         case kinds.Adopted():
-            text = _adopted(guard, here, notice)
+            text = _adopted(sessions, work, here, notice)
         case kinds.SplitOff():
             text = _split_off(here, notice)
         case kinds.BranchSwitched():
-            text = _branch_switched(guard, here, notice)
+            text = _branch_switched(services, here, notice)
         case kinds.Committed():
-            text = _committed(guard, here, notice)
+            text = _committed(work, here, notice)
         case kinds.TouchedUp():
-            text = _touched_up(guard, here, notice)
+            text = _touched_up(sessions, work, here, notice)
         case kinds.Rewritten():
-            text = _rewritten(guard, here, notice)
+            text = _rewritten(sessions, work, here, notice)
         case _:
             assert_never(notice)
     return Worded(text)
 
 
-def _undone(guard: Guard, here: Checkout, notice: kinds.Undone) -> Worded:
-    recorder = guard.work.checkout(here).recorder
+def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> Worded:
+    recorder = work.checkout(here).recorder
     paths = [path for path in notice.paths if not _is_recovered(recorder, path, after=notice.entry)]
     if not paths:
         return Worded("")
@@ -108,11 +115,11 @@ def _is_recovered(recorder: Recorder, path: str, *, after: int) -> bool:
     return bool(later)
 
 
-def _undo_reversed(guard: Guard, here: Checkout, notice: kinds.UndoReversed) -> Worded:
-    paths = _with_lines_of(guard, here, notice.owner, notice.paths)
+def _undo_reversed(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.UndoReversed) -> Worded:
+    paths = _with_lines_of(sessions, work, here, notice.owner, notice.paths)
     if not paths:
         return Worded("")
-    recorder = guard.work.checkout(here).recorder
+    recorder = work.checkout(here).recorder
     numbers: set[int] = set()
     keys: list[str] = []
     for undo in standing_undos.find(recorder.store, recorder.id):
@@ -128,8 +135,8 @@ def _undo_reversed(guard: Guard, here: Checkout, notice: kinds.UndoReversed) -> 
     return Worded(f"synapse-git: One undo was reversed in {files}, but the undo of {rest} still stands there.", keys)
 
 
-def _adopted(guard: Guard, here: Checkout, notice: kinds.Adopted) -> str:
-    paths = _with_lines_of(guard, here, notice.owner, notice.paths)
+def _adopted(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.Adopted) -> str:
+    paths = _with_lines_of(sessions, work, here, notice.owner, notice.paths)
     if not paths:
         return ""
     return f"synapse-git: The user has made the changes in {texts.few(_shown(paths))} yours."
@@ -144,22 +151,22 @@ def _split_off(there: Checkout, notice: kinds.SplitOff) -> str:
     )
 
 
-def _branch_switched(guard: Guard, here: Checkout, notice: kinds.BranchSwitched) -> str:
+def _branch_switched(services: Services, here: Checkout, notice: kinds.BranchSwitched) -> str:
     branch = checkout.branch(here.git_dir)
     is_back = notice.before == branch or notice.before == refs.head(here.git_dir)
-    if is_back or move_notices.is_landing(guard.services, here):
+    if is_back or move_notices.is_landing(services, here):
         return ""
     now, before = (texts.said(name) or "a commit without a branch" for name in (branch, notice.before))
     root = repo_paths.show(here.root)
     return f"{root} is on {now} now, not on {before} any more: somebody or a script has switched it."
 
 
-def _committed(guard: Guard, here: Checkout, notice: kinds.Committed) -> str:
+def _committed(work: WorkOwners, here: Checkout, notice: kinds.Committed) -> str:
     if not _is_on_branch(here, notice.commit):
         return ""
     paths = list(notice.paths)
     if notice.by_edits:  # the owner's lines may have been in the stash at the time
-        paths = [path for path in paths if _commit_has_lines(guard, here, notice, path)]
+        paths = [path for path in paths if _commit_has_lines(work, here, notice, path)]
     if not paths:
         return ""
     return f"{notice.actor} has committed {texts.few(_shown(paths))}, which you were working on."
@@ -170,8 +177,8 @@ def _is_on_branch(here: Checkout, commit: str) -> bool:
     return commit_lists.is_empty(here.root, *commit_lists.not_copied(commit, "HEAD"), missing="empty")
 
 
-def _commit_has_lines(guard: Guard, here: Checkout, notice: kinds.Committed, spelled: str) -> bool:
-    watched, path = guard.work.checkout(here), spelled.removeprefix(f"{here.prefix}/")
+def _commit_has_lines(work: WorkOwners, here: Checkout, notice: kinds.Committed, spelled: str) -> bool:
+    watched, path = work.checkout(here), spelled.removeprefix(f"{here.prefix}/")
     watched.sync_files(also=[path])
     entry = watched.recorder.tree.objects.entry(notice.commit, path)
     version = f"{entry.mode:o} {entry.id}" if entry else ""
@@ -181,16 +188,16 @@ def _commit_has_lines(guard: Guard, here: Checkout, notice: kinds.Committed, spe
     return False
 
 
-def _touched_up(guard: Guard, here: Checkout, notice: kinds.TouchedUp) -> str:
-    paths = _with_lines_of(guard, here, notice.owner, notice.paths)
+def _touched_up(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.TouchedUp) -> str:
+    paths = _with_lines_of(sessions, work, here, notice.owner, notice.paths)
     if not paths:
         return ""
     files, changes = texts.few(_shown(paths)), texts.few(notice.changes, _MAX_NAMED_SWAPS)
     return f"synapse-git: {notice.actor} touched up your lines in {files} ({changes}). They stay yours."
 
 
-def _rewritten(guard: Guard, here: Checkout, notice: kinds.Rewritten) -> str:
-    if not notice.is_agreed and not _with_lines_of(guard, here, notice.owner, [notice.path]):
+def _rewritten(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.Rewritten) -> str:
+    if not notice.is_agreed and not _with_lines_of(sessions, work, here, notice.owner, [notice.path]):
         return ""
     file = repo_paths.show(notice.path)
     text = f"synapse-git: {notice.actor} has rewritten uncommitted lines of yours in {file}. Read it again."
@@ -199,10 +206,10 @@ def _rewritten(guard: Guard, here: Checkout, notice: kinds.Rewritten) -> str:
     return f"{text} {line_notices.ONLY_TOGETHER}" if notice.is_joined else text
 
 
-def _with_lines_of(guard: Guard, here: Checkout, agent: str, paths: Sequence[str]) -> list[str]:
+def _with_lines_of(sessions: Sessions, work: WorkOwners, here: Checkout, agent: str, paths: Sequence[str]) -> list[str]:
     """Those of ``paths`` in which ``agent`` has uncommitted changes now, written by it or passed to it."""
-    found, view = [], guard.sessions.handed(agent)
-    for path, state in guard.work.states(here, paths).items():
+    found, view = [], sessions.handed(agent)
+    for path, state in work.states(here, paths).items():
         owners = state.ownership.owners
         if any(owner.may_be(agent) for owner in owners | view.writers(owners)):
             found.append(path)

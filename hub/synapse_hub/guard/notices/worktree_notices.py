@@ -15,8 +15,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.rules.branches.push_refspecs import PushSettings
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.sessions.notices import Notices
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.shell.model.effects import Pushes
 
 # Prefixes of keys, before the worktree's root. After the second one, its distance is not measured again.
@@ -38,25 +38,25 @@ synapse-git: If the push was rejected because {base} has moved, update, test and
 _SHELLS_WITHOUT_PIPEFAIL = ("sh", "dash", "fish")
 
 
-def tell_of_base(guard: Guard, run: HookRun, here: Checkout) -> None:
+def tell_of_base(sessions: Sessions, run: HookRun, here: Checkout) -> None:
     """Greet an agent in a linked worktree. Until its first edit, measure again at each prompt and after a fetch."""
     if here.git_dir == here.common_dir:
         return
-    notices, agent = guard.sessions.notices, run.agent
+    notices, agent = sessions.notices, run.agent
     is_first = not notices.has_told(agent, _GREETED + here.root)
     may_have_moved = run.event.moment is Moment.PROMPT or "fetch" in run.event.command
     if not is_first and (not may_have_moved or notices.has_told(agent, _SETTLED + here.root)):
         return
     lines, keys = [], [_GREETED + here.root]
     with suppress(CheckoutError):  # it only serves advice
-        parent = _parents_branch(guard, run, here)
+        parent = _parents_branch(sessions, run, here)
         if distance := base_distance.measure(here.git_dir, parent=parent):
             # A subagent's work goes back to its parent's branch, which has the unpushed commits already.
             update = distance if parent else base_distance.without_unpushed(here.git_dir, distance)
             if distance.behind:
                 lines.append(_behind(distance, update))
                 keys.append(_SETTLED + here.root)
-            if is_first and (update.may_rebase or update.may_update) and _finishes_by_rebase(guard, run, here):
+            if is_first and (update.may_rebase or update.may_update) and _finishes_by_rebase(sessions, run, here):
                 lines.append(_finishing(run, here, update))
     notices.say(agent, "\n".join(lines), keys)
 
@@ -67,24 +67,24 @@ def note_edit(notices: Notices, agent: str, here: Checkout) -> None:
         notices.first(agent, _SETTLED + here.root)
 
 
-def forget(guard: Guard, run: HookRun) -> None:
+def forget(notices: Notices, run: HookRun) -> None:
     """A session starts. If its context was cleared or compacted, it needs the greeting again."""
     if run.home and run.event.source in ("clear", "compact"):
-        guard.sessions.notices.forget_key(run.agent, _GREETED + run.home.root, "land")
+        notices.forget_key(run.agent, _GREETED + run.home.root, "land")
 
 
-def after_rejection(guard: Guard, run: HookRun, here: Checkout) -> str:
+def after_rejection(sessions: Sessions, run: HookRun, here: Checkout) -> str:
     """Repeat the greeting's command for a push that has failed; '' where that has none. Raises: CheckoutError."""
     distance = base_distance.measure(here.git_dir, fetched=True) if here.git_dir != here.common_dir else None
-    if not distance or not distance.remote or not distance.may_rebase or not _finishes_by_rebase(guard, run, here):
+    if not distance or not distance.remote or not distance.may_rebase or not _finishes_by_rebase(sessions, run, here):
         return ""
     base = texts.said(distance.base.short)
     return _AFTER_REJECTION.format(base=base, start=_start(run, here, distance), rebase=distance.rebase_arguments())
 
 
-def _parents_branch(guard: Guard, run: HookRun, here: Checkout) -> str:
+def _parents_branch(sessions: Sessions, run: HookRun, here: Checkout) -> str:
     """Find the branch of a subagent's session, if that is in the same repository. Otherwise ''."""
-    root = guard.sessions.memory.of(session_of(run.agent)).whereabouts if run.event.subagent else None
+    root = sessions.memory.of(session_of(run.agent)).whereabouts if run.event.subagent else None
     there = run.checkouts.around(root) if root else None
     return refs.branch(there.git_dir) if there and there.common_dir == here.common_dir else ""
 
@@ -119,9 +119,9 @@ def _push_target(here: Checkout, base_remote: str) -> str:
     return f"{texts.shell(target.remote)} {texts.shell_operand(refspec)}"
 
 
-def _finishes_by_rebase(guard: Guard, run: HookRun, here: Checkout) -> bool:
+def _finishes_by_rebase(sessions: Sessions, run: HookRun, here: Checkout) -> bool:
     """A subagent leaves finishing to its parent. Sessions that share a checkout have other commands."""
-    has_company = any(session_of(other) != session_of(run.agent) for other in guard.sessions.present_in(here.root))
+    has_company = any(session_of(other) != session_of(run.agent) for other in sessions.present_in(here.root))
     if run.event.subagent or has_company or not settings.BRIEF.is_on(here.settings):
         return False
     return not _landing_advice(here)

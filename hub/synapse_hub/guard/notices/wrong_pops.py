@@ -16,21 +16,22 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import refs
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.rules.model.scene import Guard
 from synapse_hub.guard.rules.wording import phrases
+from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.shell.model.effects import Discards, TakesStash
+from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.repository_history import RepositoryHistory
 
 _POP_OF_TOP = TakesStash("stash@{0}", "pop")
 
 
-def report(guard: Guard, agent: str, intent: Intent, began: float) -> None:
+def report(notices: Notices, histories: Histories, agent: str, intent: Intent, began: float) -> None:
     """Tell the agent and the person where each one's work is now. ``began``: the call's start, in Unix seconds."""
     if not _pops_its_only_entry(intent):
         return
-    for history in guard.work.histories.running():
+    for history in histories.running():
         with suppress(CheckoutError):  # the next call there reports a broken history
-            _report_in(guard, history, agent, began)
+            _report_in(notices, history, agent, began)
 
 
 def _pops_its_only_entry(intent: Intent) -> bool:
@@ -41,7 +42,7 @@ def _pops_its_only_entry(intent: Intent) -> bool:
     return len(pushes) == 1 and takes == [_POP_OF_TOP]
 
 
-def _report_in(guard: Guard, history: RepositoryHistory, agent: str, began: float) -> None:
+def _report_in(notices: Notices, history: RepositoryHistory, agent: str, began: float) -> None:
     store, listed = history.store, refs.stash(history.common_dir)
     changes = store.entries_naming(agent, began, time.time())
     left = [change for change in changes if change.entry.stash in listed]
@@ -55,7 +56,6 @@ def _report_in(guard: Guard, history: RepositoryHistory, agent: str, began: floa
     files = phrases.paths(sorted(foreign))
     position = f"stash@{{{listed.index(own.entry.stash)}}}"
     root = repo_paths.show(store.root_of(own.worktree))
-    notices = guard.sessions.notices
     notices.add(
         agent,
         "synapse-git: Somebody else stashed during this call, and your `git stash pop` has taken their entry. "

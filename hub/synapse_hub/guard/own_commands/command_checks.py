@@ -19,20 +19,20 @@ from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.claim import comparable
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.guard import Guard
 from synapse_hub.guard.own_commands import passed_work
 from synapse_hub.guard.own_commands.publish_queue import PublishQueue
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model import owners
 from synapse_hub.guard.rules.model.facts import Claimed, Fact, Finding, NamedWork, Place, Question
 from synapse_hub.guard.rules.model.owners import PERSON, Owner
-from synapse_hub.guard.rules.model.scene import Guard
 
 
 class CommandChecks:
     """Not for the event loop. Methods raise `Rejected` to refuse. Only `check_claims` may ask another hub."""
 
     def __init__(self, guard: Guard) -> None:
-        self.queue = PublishQueue(guard)
+        self.queue = PublishQueue(guard.services, guard.checkouts, guard.sessions)
         self._guard = guard
         self._claims = guard.claims
         self._sessions = guard.sessions

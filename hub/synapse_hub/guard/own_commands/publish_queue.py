@@ -16,9 +16,11 @@ from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import processes
 from synapse_git.repo import ancestry, git, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.own_commands import publish_targets
 from synapse_hub.guard.own_commands.publish_targets import PublishTarget
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.service.services import Services
 
 
 class _Process(NamedTuple):
@@ -55,9 +57,10 @@ class _QueuedCall:
 class PublishQueue:
     """The queues of all repositories. Safe for several threads; not for the event loop."""
 
-    def __init__(self, guard: Guard) -> None:
-        self._guard = guard
-        self._env = guard.sessions.env
+    def __init__(self, services: Services, checkouts: Checkouts, sessions: Sessions) -> None:
+        self._services = services
+        self._checkouts = checkouts
+        self._env = sessions.env
         self._started_at = time.time()
         self._lock = threading.Lock()
         # In the order of arrival.
@@ -108,7 +111,7 @@ class PublishQueue:
         shell = _shell_of(call, pid)
         if shell is None:
             return None
-        caller, here = _Caller(agent, call.id, shell), self._guard.checkouts.at(root)
+        caller, here = _Caller(agent, call.id, shell), self._checkouts.at(root)
         place = self._places.get(caller)
         if place and (place.began, place.here.root) == (call.began, here.root):
             return place
@@ -134,7 +137,7 @@ class PublishQueue:
         if waiter := place.waiter:
             return not processes.is_running(*waiter)
         # Its commit may need that of a call behind it.
-        for request in self._guard.services.waiters.commits.all():
+        for request in self._services.waiters.commits.all():
             if request.agent == place.caller.agent and request.terms.at >= place.began:
                 return True
         return _has_pushed(place)

@@ -9,7 +9,7 @@ from synapse_git.agents.rights import Verdict
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.rules.model import shown_contents
 from synapse_hub.guard.rules.model.facts import Finding
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.rules.model.shown_contents import WorkSources
 from synapse_hub.guard.rules.verdicts import objections
 from synapse_hub.guard.rules.verdicts.decision import decide
 from synapse_hub.guard.rules.wording import explanations, questions
@@ -36,20 +36,20 @@ def explain(sessions: Sessions, agent: str, findings: Iterable[Finding]) -> Expl
     return explanations.explain(decision, reader(sessions, agent))
 
 
-def enforce(guard: Guard, agent: str, findings: Iterable[Finding]) -> None:
+def enforce(sources: WorkSources, agent: str, findings: Iterable[Finding]) -> None:
     """Return if the running call of ``agent`` may go on. If it lacks an approval, leave the question for its repeat.
 
     Raises:
         Denied: it may not.
     """
-    sessions, collected = guard.sessions, objections.collect(findings)
+    sessions, collected = sources.sessions, objections.collect(findings)
     if decide(collected, can_confirm=True).verdict is Verdict.ALLOW:
         return  # without reading the running call
     approval = ApprovalWithinCall(sessions.env, agent)
     decision, for_agent = decide(collected, can_confirm=approval.can_confirm), reader(sessions, agent)
     if decision.verdict is Verdict.FINAL:
         raise Denied(explanations.explain(decision, for_agent))
-    stakes = questions.of(decision, for_agent, partial(shown_contents.added_to, guard, agent))
+    stakes = questions.of(decision, for_agent, partial(shown_contents.added_to, sources, agent))
     if all(map(approval.has_yes, stakes)):
         return
     explanation = explanations.explain(decision, for_agent)

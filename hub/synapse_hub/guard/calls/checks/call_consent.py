@@ -16,17 +16,22 @@ from synapse_hub.guard.calls.checks.call_checks import AllowedCall
 from synapse_hub.guard.calls.checks.given_answers import GivenAnswers
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.sessions import mail_delivery
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.writer import Hub
 
 
 class CallConsent:
     """Belongs to one `ToolCall`."""
 
-    def __init__(self, guard: Guard, answers: GivenAnswers, claim_ends: ClaimEnds) -> None:
-        self._guard = guard
-        self._sessions = guard.sessions
+    def __init__(
+        self, hub: Hub, checkouts: Checkouts, sessions: Sessions, answers: GivenAnswers, claim_ends: ClaimEnds
+    ) -> None:
+        self._hub = hub
+        self._checkouts = checkouts
+        self._sessions = sessions
         self._claim_ends = claim_ends
         self._answers = answers
         self._suspended: list[Stake] = []
@@ -58,11 +63,11 @@ class CallConsent:
         for stake in stakes:
             if not stake.is_agents_work:
                 continue
-            for message in self._guard.services.hub.state.mail.box(stake.holder):
+            for message in self._hub.state.mail.box(stake.holder):
                 if message.notice and notices.tells_of_refusal(message.sent, agent):
                     mail_delivery.withdraw(self._sessions.notices, stake.holder, message)
             if os.path.lexists(f"{stake.root}/.git"):
-                self._claim_ends.end_without_lines(self._guard.checkouts.at(stake.root), stake.paths, time.time())
+                self._claim_ends.end_without_lines(self._checkouts.at(stake.root), stake.paths, time.time())
 
     def has_moved_no_ref(self) -> bool:
         """After a commit, a reset or a dropped stash, the same command would mean something else."""

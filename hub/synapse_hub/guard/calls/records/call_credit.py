@@ -18,8 +18,11 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.records.running_record import RunningRecords
 from synapse_hub.guard.calls.records.snapshot import Snapshot
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.line_authors.authorship import Authorship
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions import delegates
+from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.shell.files import programs
 from synapse_hub.shell.model.command import Command
 
@@ -27,7 +30,10 @@ from synapse_hub.shell.model.command import Command
 class CallCredit(NamedTuple):
     """One call that has run. Methods may raise `CheckoutError`."""
 
-    guard: Guard
+    sessions: Sessions
+    work: WorkOwners
+    authorship: Authorship
+    presence: Presence
     running: RunningRecords
     run: HookRun
     call_id: str
@@ -36,13 +42,13 @@ class CallCredit(NamedTuple):
 
     def record(self, left_to_others: Collection[str]) -> None:
         """``left_to_others``: the roots of the checkouts whose new stash entries belong to other open calls."""
-        agent, authorship, home = self.run.agent, self.guard.authorship, self.snapshot.home
+        agent, authorship, home = self.run.agent, self.authorship, self.snapshot.home
         if not os.path.isdir(home.common_dir):
             return
         roots = self._own_worktrees()
-        self.guard.sessions.made(agent, roots)
+        self.sessions.made(agent, roots)
         for there in self._checkouts_around(roots):
-            self.guard.presence.enter(agent, there)
+            self.presence.enter(agent, there)
         if self.snapshot.has_checked_out():
             authorship.record_checkout(home, agent)
         may_run_git = self.intent.writes == "anything"
@@ -58,7 +64,7 @@ class CallCredit(NamedTuple):
 
     def _entries_with_own_work(self) -> set[str]:
         """The stash entries that hold nobody's changes but the agent's, from the call's checkout."""
-        recorder = self.guard.work.checkout(self.snapshot.home).recorder
+        recorder = self.work.checkout(self.snapshot.home).recorder
         own, mixed = set[str](), set[str]()
         for stored in recorder.store.stashed_removals(recorder.id):
             writers = (writer for hunk in stored.entry.stashed for writer in hunk.owners)
@@ -91,7 +97,7 @@ class CallCredit(NamedTuple):
 
     def _is_anothers(self, root: str) -> bool:
         """Has another agent made this worktree or been started in it, or does its open call name it?"""
-        sessions, agent = self.guard.sessions, self.run.agent
+        sessions, agent = self.sessions, self.run.agent
         started = delegates.started_by(sessions, agent, self.call_id)
         for other in sessions.known():
             if agent_names.related(other.name, agent) or other.name in started or not sessions.is_live(other.name):
@@ -107,7 +113,7 @@ class CallCredit(NamedTuple):
 
         The history mostly knows which checkout an entry's changes have left. Otherwise its branch and commit tell.
         """
-        work, home = self.guard.work, self.snapshot.home
+        work, home = self.work, self.snapshot.home
         by_worktree = work.histories.of(home).store.stashes_with_work()
         own_ids = {work.checkout(here).recorder.id for here in places}
         own_git_dirs = {here.git_dir for here in places}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import Protocol
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import PERSON, Degree, Stake
@@ -10,14 +11,28 @@ from synapse_git.agents.rights import Relation
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.line_authors import shown_work
-from synapse_hub.guard.line_authors.checkouts import CheckoutLookup
+from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.rules.model import owners
-from synapse_hub.guard.rules.model.scene import Guard
+from synapse_hub.guard.sessions.registry import Sessions
 
 
-def added_to(guard: Guard, agent: str, stake: Stake) -> Stake:
+class WorkSources(Protocol):
+    """The services that tell whose uncommitted work is in a checkout."""
+
+    @property
+    def checkouts(self) -> Checkouts: ...
+
+    @property
+    def sessions(self) -> Sessions: ...
+
+    @property
+    def work(self) -> WorkOwners: ...
+
+
+def added_to(sources: WorkSources, agent: str, stake: Stake) -> Stake:
     """``stake``, which a call of ``agent`` needs, with its ``contents``. The history must be up to date."""
-    view = guard.sessions.handed(agent)
+    view = sources.sessions.handed(agent)
 
     def is_holder(writer: Writer) -> bool:
         owner = owners.of_writer(writer, view)
@@ -30,8 +45,8 @@ def added_to(guard: Guard, agent: str, stake: Stake) -> Stake:
         return may_be_lost or not writer.may_be(agent)
 
     with suppress(CheckoutError):  # without a history, the names of the files are all that is known
-        if here := CheckoutLookup(guard.checkouts).around(stake.root):
-            recorder = guard.work.checkout(here).recorder
+        if here := CheckoutLookup(sources.checkouts).around(stake.root):
+            recorder = sources.work.checkout(here).recorder
             files = shown_work.of_files(recorder, is_holder, stake.paths, with_rest=stake.lasts)
             return stake._replace(contents=tuple(files))
     return stake._replace(lasts=False)

@@ -1,0 +1,59 @@
+"""All of the guard's services in one object, for the few classes that lead a hook through its checks and notices.
+
+Any other code takes the services that it uses as arguments, so that its signature and its imports show what it touches.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.line_authors.authorship import Authorship
+from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
+from synapse_hub.guard.rules.model.scene import Scene
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.service.services import Services
+
+
+@dataclass(frozen=True)
+class Guard:
+    """The services that checks and notices are built from."""
+
+    services: Services
+    checkouts: Checkouts
+    sessions: Sessions
+    work: WorkOwners
+    authorship: Authorship
+    presence: Presence
+    claims: ClaimChecks
+
+    def works_in(self, agent: str, here: Checkout) -> bool:
+        """Was ``agent`` started in ``here``, did it make that worktree, or has it written there?"""
+        return self.sessions.may_work(agent, here.root) or self.presence.has_worked_in(agent, here)
+
+    def scene(self, author: Author, here: Checkout) -> Scene:
+        """Begin the look-ups for a check that has no tool call of its own, such as that of a Git hook."""
+        return self.scene_of_call(author, here, CheckoutLookup(self.checkouts, here), directory="", began=math.inf)
+
+    def scene_of_call(
+        self, author: Author, home: Checkout | None, checkouts: CheckoutLookup, directory: str, began: float
+    ) -> Scene:
+        """Begin the look-ups for a tool call. `Scene` explains the arguments."""
+        return Scene(
+            author,
+            home,
+            checkouts,
+            directory,
+            began,
+            hub=self.services.hub,
+            sessions=self.sessions,
+            work=self.work,
+            authorship=self.authorship,
+            presence=self.presence,
+            claims=self.claims,
+        )
